@@ -104,7 +104,7 @@ int partition_command(const CommandLine& line) {
   const std::vector<std::string> outputs =
       line.extra.contains("out") ? line.all_extra.at("out") : std::vector<std::string>();
   for (const std::string& file : outputs) check_output(options, file);
-  // The steps of a new run, since a split by content follows the examples as they are read.
+  // Read the data as a new run does, since a split by content depends on the values that are read.
   InitialScale::of(options).take_as_constants(options);
   choose_shape(options);
   withdraw_guesses_of_data(options, RunsIn::simulation);

@@ -35,7 +35,7 @@ void check_ranks(const Options& options, const Topology& topology, int ranks) {
     throw ConfigError("data.clients = " + std::to_string(clients) + ": with " + chosen +
                       " each of the job's " + std::to_string(ranks) +
                       " ranks is a client; start it with mpirun -n " + std::to_string(clients) +
-                      ", or give data.clients = " + std::to_string(ranks));
+                      (options.changed("data.partition_file") ? "" : ", or give data.clients = " + std::to_string(ranks)));
   }
 }
 

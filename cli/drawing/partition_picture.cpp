@@ -23,7 +23,7 @@ struct ShownClients {
   std::string axis = "client";
 };
 
-// A mean of neighbours would hide the skew, so of many clients some are shown as they are.
+// A mean of neighbours would hide the skew, so a large federation is shown by a sample of its clients.
 ShownClients shown_clients(std::vector<ClientShare> all) {
   if (all.size() <= kMostColumns) return {std::move(all)};
   std::ranges::stable_sort(all, std::greater{}, &ClientShare::examples);
@@ -39,7 +39,7 @@ ShownClients shown_clients(std::vector<ClientShare> all) {
 
 struct AxisTicks {
   std::string list;
-  double width = 0;  // of the longest label, in pixels
+  double width = 0;  // the longest label's, in pixels
 };
 
 AxisTicks ticks_of_names(const std::vector<std::string>& names, bool png) {

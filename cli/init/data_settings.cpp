@@ -74,7 +74,7 @@ std::optional<std::string> published_dataset_at(const fs::path& place) {
 
 std::string detect_dataset_kind(const Options& given, const fs::path& place) {
   if (std::optional<std::string> kind = published_dataset_at(place)) return std::move(*kind);
-  if (std::optional<std::string> kind = dataset_at(place, names_features(given))) return std::move(*kind);
+  if (std::optional<std::string> kind = dataset_at(place, given)) return std::move(*kind);
   refuse_several_kinds(place);
   refuse_foreign_format(place);
   throw FileError(
@@ -217,6 +217,24 @@ void choose_input_arrays(Draft& draft, const ArrayFiles& arrays) {
     draft.guess("data.inputs", joined(names, ","), "The arguments of the module.");
 }
 
+// Returns whether the array has images of floats, whose first values lie between 0 and 1. Scaling each pixel
+// by its own deviation would blow up those of the border.
+bool has_float_pixels(const NpyArray& array, const StoredArray* stored, const ArrayFile& file) {
+  constexpr std::int64_t kSmallestSide = 16, kSampled = 1 << 18;
+  const auto is_side = [](std::int64_t extent) { return extent >= kSmallestSide; };
+  if (!has_floats(array.type) || std::ranges::count_if(std::span(array.shape).subspan(1), is_side) < 2)
+    return false;
+  std::vector<float> values(static_cast<std::size_t>(std::min(product_of(array.shape), kSampled)));
+  if (stored != nullptr) {
+    stored->read(0, values, {.gaps = true});
+  } else {
+    npy_to_floats(file.file, array, 0, std::as_bytes(std::span(file.bytes)).subspan(array.offset), true,
+                  values);
+  }
+  return std::ranges::all_of(values, [](float value) { return value >= 0 && value <= 1; }) &&
+         std::ranges::max(values) > 0.5F;
+}
+
 void choose_array_settings(Draft& draft, const fs::path& place) {
   const std::vector<fs::path> sites = array_sites(place);
   ArrayFiles arrays(sites.empty() ? place : sites.front());
@@ -231,7 +249,8 @@ void choose_array_settings(Draft& draft, const fs::path& place) {
         stored ? stored->array() : parse_npy(features.file, std::as_bytes(std::span(features.bytes)));
     bytes += stored ? stored->bytes() : 0;
     may_miss = may_miss || has_floats(array.type);
-    const bool are_pixels = array.type == NpyType::uint8 && array.shape.size() > 2;
+    const bool are_pixels = (array.type == NpyType::uint8 && array.shape.size() > 2) ||
+                            has_float_pixels(array, stored.get(), features);
     const bool may_be_tokens = !has_floats(array.type) && has_users_module(draft.given());
     may_scale = may_scale && !are_pixels && !may_be_tokens;
   }
@@ -292,6 +311,7 @@ void choose_picture_columns(Draft& draft, const PictureSet& set) {
 
 void choose_picture_settings(Draft& draft, const fs::path& place) {
   PictureSet set = find_picture_set(place, "data.path", picture_layout(draft.given()));
+  if (!set.doubt.empty()) throw ConfigError(set.doubt);
   std::vector<std::string> files = std::move(set.train.files);
   PictureSample sample;
   if (!files.empty()) sample.add(files.front());

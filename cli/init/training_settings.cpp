@@ -198,7 +198,10 @@ Recipe choose_vector_training(Draft& draft, const ExampleShape& shape, const Fed
 Recipe choose_picture_training(Draft& draft, const ExampleShape& shape, const FederationSizes& sizes,
                                const ModuleTraits& module) {
   // Centre the pixels, since on values from 0 to 1 the first rounds learn next to nothing.
-  if (shape.kind == FeatureKind::pixels && !draft.options().given("data.standardize")) {
+  const bool has_floats = shape.arrays.size() == 1 && shape.arrays[0].type == InputArray::Type::reals;
+  const bool has_pixels =
+      shape.kind == FeatureKind::pixels || (has_floats && draft.options().text("data.dataset") == "npy");
+  if (has_pixels && !draft.options().given("data.standardize")) {
     draft.guess("data.mean", "0.5", "Centres the pixels.");
     draft.guess("data.deviation", "0.25");
   }

@@ -15,7 +15,7 @@ namespace gossamer {
 // `place` is a file, it is the only one. Without such names, each file or each folder is one site's.
 struct TokenFiles {
   std::vector<std::filesystem::path> train, test, others;
-  std::map<std::filesystem::path, std::string> sites{};  // of each file, if there are several
+  std::map<std::filesystem::path, std::string> sites{};  // each file's site, if there are several
 };
 TokenFiles find_token_files(const std::filesystem::path& place);
 

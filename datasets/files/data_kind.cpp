@@ -66,11 +66,8 @@ std::vector<std::string> dataset_kinds_in_folder(const std::filesystem::path& pl
   return kinds;
 }
 
-}  // namespace
-
-std::optional<std::string> dataset_at(const std::filesystem::path& place, bool names_features) {
+std::optional<std::string> kind_of_files(const std::filesystem::path& place) {
   std::error_code ignored;
-  if (!names_features && !find_picture_tables(place).train.empty()) return "pictures";
   if (!std::filesystem::is_directory(place, ignored)) {
     if (ending_of(place) == ".npz") return "npy";
     if (ending_of(place) == ".csv" || looks_like_table(place)) return "csv";
@@ -79,6 +76,18 @@ std::optional<std::string> dataset_at(const std::filesystem::path& place, bool n
   }
   const std::vector<std::string> kinds = dataset_kinds_in_folder(place);
   return kinds.size() == 1 ? std::optional(kinds.front()) : std::nullopt;
+}
+
+}  // namespace
+
+std::optional<std::string> dataset_at(const std::filesystem::path& place) {
+  return find_picture_tables(place).train.empty() ? kind_of_files(place) : "pictures";
+}
+
+std::optional<std::string> dataset_at(const std::filesystem::path& place, const Options& given) {
+  std::optional<std::string> kind = names_features(given) ? kind_of_files(place) : dataset_at(place);
+  if (!kind && !find_picture_sites(place, split(given.text("data.classes"))).empty()) return "pictures";
+  return kind;
 }
 
 bool names_features(const Options& options) {

@@ -9,8 +9,11 @@
 namespace gossamer {
 
 // Guesses data.dataset (csv, npy, leaf, pictures or tokens) from the names and first bytes of a file or
-// folder. Not set if they are ambiguous. With `names_features`, a table is csv even if it lists pictures.
-std::optional<std::string> dataset_at(const std::filesystem::path& place, bool names_features = false);
+// folder. Not set if they are ambiguous.
+std::optional<std::string> dataset_at(const std::filesystem::path& place);
+// Likewise, but a table that lists pictures is csv if `given` names its features, and data.classes may reveal
+// folders of sites.
+std::optional<std::string> dataset_at(const std::filesystem::path& place, const Options& given);
 // Returns whether the settings say how to use a table's columns as features.
 bool names_features(const Options& options);
 

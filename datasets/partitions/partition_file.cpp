@@ -7,6 +7,7 @@
 #include <set>
 
 #include "core/error.h"
+#include "core/text/parsing.h"
 #include "core/text/text.h"
 #include "datasets/files/data_file.h"
 
@@ -29,7 +30,10 @@ class IndexListReader {
   bool null() { return on_other("null"); }
   bool boolean(bool) { return on_other("true or false"); }
   bool binary(const nlohmann::json::binary_t&) { return on_other("bytes"); }
-  bool string(const std::string& text) { return on_other(shown(text)); }
+  bool string(const std::string& text) {
+    const auto index = parse_number<std::uint32_t>(text);
+    return index ? on_number(*index) : on_other(shown(text));
+  }
   bool number_integer(std::int64_t value) { return on_number(static_cast<double>(value)); }
   bool number_unsigned(std::uint64_t value) { return on_number(static_cast<double>(value)); }
   bool number_float(double value, const std::string&) { return on_number(value); }
@@ -61,7 +65,7 @@ class IndexListReader {
   struct Level {
     bool is_list = false;
     std::size_t children = 0;
-    std::string key{};  // of the latest child
+    std::string key{};  // the latest child's
     PartitionFile::Indices indices{};
   };
 

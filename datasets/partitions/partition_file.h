@@ -13,7 +13,7 @@ namespace gossamer {
 struct PartitionFile {
   using Indices = std::vector<std::uint32_t>;
 
-  std::vector<std::string> names;  // of the clients, in the order of their ids
+  std::vector<std::string> names;  // one per client, in the order of their ids
   std::vector<Indices> train;      // per client
   std::vector<Indices> test;       // per client; empty if test examples have no clients
   // The examples of the training files that are tested on. If it is set, `test` has some of them.

@@ -1,7 +1,9 @@
 #include "datasets/pictures/picture_set.h"
 
 #include <algorithm>
+#include <map>
 #include <ranges>
+#include <set>
 
 #include "core/error.h"
 #include "core/text/text.h"
@@ -59,19 +61,33 @@ void check_class_folders(const PictureFolders& folders, std::vector<std::string>
       nested->folder.string());
 }
 
-// Warns if the classes of a folder train have the same subfolders, as sites would.
-void check_subfolders(const PictureFolders& folders, std::vector<std::string>& warnings) {
-  const auto names_in = [](const ClassFolder& one) {
-    std::vector<std::string> names;
-    for (const std::filesystem::path& folder : plain_subfolders(one.folder))
-      names.push_back(folder.filename().string());
-    return names;
-  };
-  if (folders.train.size() < 2) return;
-  if (const auto names = names_in(folders.train[0]); names.size() > 1 && names == names_in(folders.train[1]))
-    warnings.push_back(
-        folders.train_place.string() +
-        ": its folders are taken for classes; if they are sites, give data.classes = " + joined(names, ","));
+// Returns the doubt whether these classes are sites, if several have the same subfolders.
+std::string doubt_about_classes(const PictureFolders& folders) {
+  std::map<std::string, int> classes_with;
+  for (const ClassFolder& one : folders.train) {
+    std::set<std::string_view> inner;
+    for (const std::string_view file : one.pictures) {
+      const std::string_view rest = file.substr(std::min(file.size(), one.folder.native().size() + 1));
+      if (rest.contains('/')) inner.insert(rest.substr(0, rest.find('/')));
+    }
+    for (const std::string_view name : inner) ++classes_with[std::string(name)];
+  }
+  if (std::ranges::count_if(classes_with, [](const auto& name) { return name.second > 1; }) < 2) return "";
+  return folders.train_place.string() +
+         ": its folders are taken for classes, but share subfolders, as sites would; list all classes, as in "
+         "--data.classes " +
+         classes_with.begin()->first + ",... or --data.classes " +
+         folders.train.front().folder.filename().string() + ",...";
+}
+
+// Sites that name a class on their own may spell it differently.
+void check_spelling(const std::vector<std::string>& classes, std::vector<std::string>& warnings) {
+  std::map<std::string, std::string> seen;
+  for (const std::string& name : classes) {
+    if (const auto [like, is_new] = seen.emplace(in_lower_case(name), name); !is_new)
+      warnings.push_back("the classes " + like->second + " and " + name +
+                         " differ only in letter case; they count as two");
+  }
 }
 
 PicturePart part_of_folders(std::vector<ClassFolder> folders, const std::filesystem::path& place) {
@@ -86,19 +102,17 @@ PicturePart part_of_folders(std::vector<ClassFolder> folders, const std::filesys
 }
 
 std::vector<std::filesystem::path> sites_at(const std::filesystem::path& place, const PictureLayout& layout) {
-  return layout.may_have_sites ? find_picture_sites(place, layout.classes)
-                               : std::vector<std::filesystem::path>();
+  return layout.has_only_classes ? std::vector<std::filesystem::path>()
+                                 : find_picture_sites(place, layout.classes);
 }
 
 }  // namespace
 
 PictureSet find_picture_set(const std::filesystem::path& place, const std::string& key,
                             const PictureLayout& layout) {
-  if (const CsvFiles tables = find_picture_tables(place); !tables.train.empty())
+  if (const CsvFiles tables = find_picture_tables(place); !tables.train.empty() && !layout.has_only_classes)
     return read_picture_tables(tables, layout);
-  if (looks_like_table(place))
-    throw FileError(place.string() +
-                    ": no column names images that lie in its folder, its parent, or a folder in these");
+  if (looks_like_table(place)) return read_picture_tables({{place}, {}}, layout);  // says what it lacks
   if (std::error_code ignored; !std::filesystem::is_directory(place, ignored))
     throw FileError(place.string() + ": no such folder; " + key + " names one with a folder for each class");
   if (!layout.owner.empty() && !layout.is_test)
@@ -108,9 +122,10 @@ PictureSet find_picture_set(const std::filesystem::path& place, const std::strin
   PictureFolders folders = sites.empty() ? find_picture_folders(place) : find_folders_of_sites(place, sites);
   PictureSet set;
   if (!layout.is_test) check_class_folders(folders, set.warnings);
-  if (!layout.is_test && sites.empty() && layout.classes.empty() && set.warnings.empty())
-    check_subfolders(folders, set.warnings);
+  if (!layout.is_test && !layout.has_only_classes && sites.empty() && layout.classes.empty())
+    set.doubt = doubt_about_classes(folders);
   set.train = part_of_folders(std::move(folders.train), folders.train_place);
+  if (!sites.empty() && layout.classes.empty()) check_spelling(set.train.classes.names, set.warnings);
   set.test = part_of_folders(std::move(folders.test), folders.test_place);
   set.test_table = folders.test_table;
   set.left_out = std::move(folders.left_out);
@@ -119,7 +134,7 @@ PictureSet find_picture_set(const std::filesystem::path& place, const std::strin
 
 PictureLayout picture_layout(const Options& options) {
   return {chosen_classes(options).names, options.text("data.label"), options.text("data.client_column"),
-          options.integer("data.reader_version") > 2};
+          options.integer("data.reader_version") < 3};
 }
 
 bool pictures_have_sites(const Options& options) {

@@ -1,8 +1,9 @@
 #include "datasets/pictures/picture_table.h"
 
 #include <algorithm>
-#include <array>
+#include <cmath>
 #include <optional>
+#include <ranges>
 #include <set>
 
 #include "core/error.h"
@@ -104,15 +105,18 @@ std::optional<PictureColumn> find_picture_column(const std::filesystem::path& ta
   return std::nullopt;
 }
 
-bool is_in_class_folder(const std::filesystem::path& picture, std::filesystem::path place) {
+// Returns whether a folder's pictures are sorted into classes, so that a table in it only describes them.
+bool has_class_folders(const std::filesystem::path& place, const std::filesystem::path& listed) {
   std::error_code ignored;
-  const std::filesystem::path inside = std::filesystem::relative(picture.parent_path(), place, ignored);
-  for (const std::filesystem::path& name : inside) {
-    if (name == ".." || name == ".") break;
-    if (!is_part_name(name.string())) return plain_subfolders(place).size() > 1;
-    place /= name;
-  }
-  return false;
+  const bool is_inside = !std::filesystem::relative(listed, place, ignored).string().starts_with("..");
+  return plain_subfolders(place / "train").size() > 1 || (is_inside && plain_subfolders(place).size() > 1);
+}
+
+// Returns "train" or one of kTestNames if the field names such a part, and otherwise "".
+std::string part_named_by(std::string_view field) {
+  const std::string name = in_lower_case(plain_text(std::string(field)));
+  if (name == "train" || name == "training") return "train";
+  return std::ranges::contains(kTestNames, name) ? name : "";
 }
 
 // The columns of a table of pictures.
@@ -163,19 +167,22 @@ class PictureColumns {
                       joined(headings));
   }
 
-  // Finds a column whose values are only train, test and the like.
+  // Finds a column with train, test and the like in most rows.
   void find_split(TableText& rows, std::vector<std::size_t> candidates) {
+    constexpr std::int64_t kMostOthers = 10;
     std::vector<std::set<std::string>> parts(headings.size());
+    std::vector<std::int64_t> lead(headings.size());  // of the parts over other values
     for (TableText::Row row; !candidates.empty() && rows.next(row);) {
-      if (repeats_header(rows, headings, row.fields)) continue;
       std::erase_if(candidates, [&](std::size_t i) {
-        const std::string part = i < row.fields.size() ? in_lower_case(row.fields[i]) : "";
-        parts[i].insert(part == "training" ? "train" : part);
-        return part != "train" && part != "training" && !std::ranges::contains(kTestNames, part);
+        const std::string part = i < row.fields.size() ? part_named_by(row.fields[i]) : "";
+        parts[i].insert(part);
+        return (lead[i] += part.empty() ? -1 : 1) < -kMostOthers;
       });
     }
-    if (candidates.empty() || !parts[candidates.front()].contains("train")) return;
-    split = candidates.front();
+    const auto found = std::ranges::find_if(
+        candidates, [&](std::size_t i) { return lead[i] > 0 && parts[i].contains("train"); });
+    if (found == candidates.end()) return;
+    split = *found;
     const auto* const test = std::ranges::find_if(
         kTestNames, [&](std::string_view name) { return parts[*split].contains(std::string(name)); });
     if (test != kTestNames.end()) test_part = *test;
@@ -201,15 +208,23 @@ class PictureColumns {
   std::string file_;
 };
 
-void add_picture_table(const std::filesystem::path& table, const PictureLayout& layout, PictureSet& set) {
-  const std::optional<PictureColumn> column = find_picture_column(table);
-  if (!column) throw FileError(table.string() + ": no column names images that lie beside the table");
+PictureColumn require_picture_column(const std::filesystem::path& table) {
+  if (auto column = find_picture_column(table)) return std::move(*column);
+  throw FileError(table.string() +
+                  ": no column names images that lie in its folder, its parent, or a folder in these");
+}
+
+// Not plain_text(), which would change the letters of files' names.
+std::string text_of_table(const std::filesystem::path& table) {
   const std::vector<std::uint8_t> bytes = read_table_file(table);
+  return decoded_text({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+}
+
+void add_picture_table(const std::filesystem::path& table, const PictureLayout& layout, PictureSet& set) {
   PictureFinder finder(table);
-  // Not plain_text(), which would change the letters of files' names.
   parse_picture_table(
-      table.string(), decoded_text({reinterpret_cast<const char*>(bytes.data()), bytes.size()}), column->at,
-      layout, [&](std::string_view name) { return finder.find(name, /*checks=*/true); }, set);
+      table.string(), text_of_table(table), require_picture_column(table).at, layout,
+      [&](std::string_view name) { return finder.find(name, /*checks=*/true); }, set);
 }
 
 }  // namespace
@@ -234,15 +249,24 @@ void parse_picture_table(const std::string& file, std::string_view text, std::si
       refuse(std::to_string(row.fields.size()) + " fields; expected " +
              std::to_string(columns.headings.size()) + " as above");
     const auto name_in = [&](std::size_t i) {
-      if (is_missing(row.fields[i])) refuse("no value in column " + columns.headings[i]);
+      const bool is_error =
+          row.fields[i].starts_with('#') && is_missing_number(row.fields[i]);  // of a spreadsheet
+      if (is_missing(row.fields[i]) || is_error) refuse("no value in column " + columns.headings[i]);
       return plain_category(plain_text(std::string(row.fields[i])), rows.number(row.fields[i]));
     };
-    const std::string split = columns.split ? in_lower_case(row.fields[*columns.split]) : "train";
-    if (!split.starts_with("train") && split != columns.test_part) {
+    const std::string split = columns.split ? part_named_by(row.fields[*columns.split]) : "train";
+    if (split.empty())
+      refuse(shown(row.fields[*columns.split]) + "; expected train, val or test, as in the other rows");
+    const auto place = static_cast<std::uint32_t>(set.rows++);
+    if (split != "train" && split != columns.test_part) {
       ++unused;
       continue;
     }
-    PicturePart& part = split.starts_with("train") ? set.train : set.test;
+    if (const auto number = rows.number(row.fields[columns.label]); number && *number != std::floor(*number))
+      refuse("label " + shown(row.fields[columns.label]) +
+             "; expected a class. To learn numbers, save the images as arrays");
+    PicturePart& part = split == "train" ? set.train : set.test;
+    part.places.push_back(place);
     if (part.files.empty()) part.place = file;
     part.files.push_back(locate(row.fields[pictures]));
     if (part.files.back().empty()) refuse("no such image: " + shown(row.fields[pictures]));
@@ -258,12 +282,38 @@ CsvFiles find_picture_tables(const std::filesystem::path& place) {
   CsvFiles tables = find_tables(place);
   tables.train = training_tables(tables.train);
   const auto column = tables.train.empty() ? std::nullopt : find_picture_column(tables.train.front());
-  if (!column || (tables.train.front() != place && is_in_class_folder(column->example, place))) return {};
+  if (!column || (equivalent(absolute(tables.train.front()).parent_path(), place) &&
+                  has_class_folders(place, column->example)))
+    return {};
   return tables;
+}
+
+std::vector<std::string> pictures_listed_in(const std::filesystem::path& table) {
+  const std::size_t column = require_picture_column(table).at;
+  const std::string text = text_of_table(table);
+  TableText rows(text);
+  rows.skip_title();
+  PictureFinder finder(table);
+  std::vector<std::string> files;
+  TableText::Row row;
+  for (bool is_first = true; rows.next(row); is_first = false) {
+    const std::string_view name = column < row.fields.size() ? row.fields[column] : "";
+    if (is_first && !has_picture_ending(name)) continue;
+    if (files.emplace_back(finder.find(name, /*checks=*/true)).empty())
+      refuse_file(table.string(), row.offset,
+                  "line " + std::to_string(row.line) + ": no such image: " + shown(name));
+  }
+  return files;
 }
 
 PictureSet read_picture_tables(const CsvFiles& tables, const PictureLayout& layout) {
   PictureSet set;
+  const PictureColumn first = require_picture_column(tables.train.front());
+  for (const std::filesystem::path& table : tables.train | std::views::drop(1)) {
+    if (std::error_code ignored; equivalent(require_picture_column(table).example, first.example, ignored))
+      throw FileError(tables.train.front().string() + " and " + table.string() +
+                      " list the same images; give one of them as the data");
+  }
   for (const std::filesystem::path& table : tables.train) {
     add_picture_table(table, layout, set);
     if (tables.train.size() == 1 || !layout.owner.empty()) continue;
@@ -282,6 +332,7 @@ PictureSet read_picture_tables(const CsvFiles& tables, const PictureLayout& layo
   try {
     add_picture_table(tables.test, of_tests, tests);
     set.test = std::move(tests.train);
+    set.test.places.clear();
   } catch (const ConfigError&) {
     set.warnings.push_back(tables.test.string() + ": not used, since it has no column " + set.label);
   }

@@ -17,6 +17,7 @@ struct PicturePart {
   std::filesystem::path place;  // their folder or table; empty if there are none
   std::vector<std::string> files;
   NumberedNames classes, owners;
+  std::vector<std::uint32_t> places{};  // of each among the rows of the training tables; empty without these
 };
 
 struct PictureSet {
@@ -24,6 +25,8 @@ struct PictureSet {
   std::filesystem::path test_table;  // has the labels of a folder of test pictures
   std::vector<std::filesystem::path> left_out;
   std::vector<std::string> warnings;
+  std::string doubt;      // why the folders that are taken for classes may be sites; mostly empty
+  std::int64_t rows = 0;  // of the training tables
   // The headings of a table's label column, and of a column that seems to name sites. Empty for folders.
   std::string label, likely_owner;
 };
@@ -31,14 +34,17 @@ struct PictureSet {
 // What the settings say about the files.
 struct PictureLayout {
   std::vector<std::string> classes{};
-  std::string label{}, owner{};  // columns of a table
-  bool may_have_sites = true;
-  bool is_test = false;  // a table may lack the column of owners
+  std::string label{}, owner{};   // columns of a table
+  bool has_only_classes = false;  // a folder has no sites, and no table of training pictures
+  bool is_test = false;           // a table may lack the column of owners
 };
 
 // Returns the tables at `place` if they list pictures that exist; otherwise no table. In a folder, classes'
 // folders rank first.
 CsvFiles find_picture_tables(const std::filesystem::path& place);
+
+// Returns the picture of each row of a table, which needs no labels. Throws FileError.
+std::vector<std::string> pictures_listed_in(const std::filesystem::path& table);
 
 // Reads these tables. Each of several training tables is a site's. Throws FileError and ConfigError.
 PictureSet read_picture_tables(const CsvFiles& tables, const PictureLayout& layout);

@@ -13,6 +13,7 @@
 #include "datasets/data_options.h"
 #include "datasets/labelled_data.h"
 #include "datasets/methods.h"
+#include "datasets/pictures/formats/raster.h"
 #include "datasets/pictures/picture_folders.h"
 #include "datasets/pictures/picture_reader.h"
 #include "datasets/pictures/picture_set.h"
@@ -59,10 +60,16 @@ std::vector<std::int32_t> labels_of_part(const PicturePart& part, const std::vec
   return labels;
 }
 
-LabelledExamples read_part(PicturePart part, const PictureReadOptions& reading, const ExampleShape& shape) {
+LabelledExamples read_part(PicturePart part, std::int64_t rows, const PictureReadOptions& reading,
+                           const ExampleShape& shape) {
   std::vector<std::int32_t> labels = labels_of_part(part, shape.class_names);
-  return {read_picture_files({std::move(part.files), labels}, reading, shape), std::move(labels),
-          std::move(part.owners.numbers), std::move(part.owners.names)};
+  return {read_picture_files({std::move(part.files), labels}, reading, shape),
+          std::move(labels),
+          std::move(part.owners.numbers),
+          std::move(part.owners.names),
+          true,
+          std::move(part.places),
+          rows};
 }
 
 PictureReadOptions read_options_for_model(const ExampleShape& shape, const std::filesystem::path& place) {
@@ -85,7 +92,7 @@ LabelledExamples read_test_pictures(PictureSet& set, const ExampleShape& shape,
     log_info(part.place.string() + ": its labels are in " + set.test_table.string());
   if (part.files.empty())
     throw FileError(part.place.string() + ": no images; expected a folder for each class, with its images");
-  return read_part(std::move(part), extents, shape);
+  return read_part(std::move(part), set.rows, extents, shape);
 }
 
 std::int64_t cache_bytes(const Options& options) {
@@ -147,8 +154,9 @@ std::unique_ptr<FederatedData> make_pictures(const Options& options) {
     throw FileError(place.string() + ": " + (count == 0 ? "no images" : "one image") +
                     "; expected a folder for each class, with its images");
   for (const std::string& warning : set.warnings) log_warning(warning);
+  if (!set.doubt.empty()) log_warning(set.doubt);
   const PictureReadOptions reading = reading_options(options);
-  LabelledExamples train = read_part(std::exchange(set.train, {place, {}, {}, {}}), reading, shape);
+  LabelledExamples train = read_part(std::exchange(set.train, {place, {}, {}, {}}), set.rows, reading, shape);
   shape = train.set->shape();
   log_info(place.string() + ": " + std::to_string(count) + " images of " + std::to_string(shape.features[2]) +
            " x " + std::to_string(shape.features[1]) + " pixels in " +
@@ -165,7 +173,10 @@ NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesyst
   const PictureReadOptions extents = read_options_for_model(shape, place);
   std::error_code ignored;
   const bool is_folder = std::filesystem::is_directory(place, ignored);
-  const PictureList list = is_folder ? list_pictures(place) : PictureList{{place.string()}, {}};
+  const bool is_table = !is_folder && !is_picture_file(place);
+  const PictureList list =
+      is_folder ? list_pictures(place)
+                : PictureList{is_table ? pictures_listed_in(place) : std::vector{place.string()}, {}};
   warn_of_skipped_files(list.left_out);
   if (list.pictures.empty()) throw FileError(place.string() + ": no images");
   NamedPictures named;
@@ -173,7 +184,10 @@ NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesyst
   named.examples =
       read_picture_files({list.pictures, std::vector<std::int32_t>(list.pictures.size())}, extents, shape);
   for (const std::filesystem::path file : list.pictures)
-    named.files.push_back((is_folder ? file.lexically_relative(place) : file.filename()).string());
+    named.files.push_back((is_folder  ? file.lexically_relative(place)
+                           : is_table ? file.lexically_normal()
+                                      : file.filename())
+                              .string());
   return named;
 }
 

@@ -16,7 +16,8 @@ struct NamedPictures {
   std::shared_ptr<const ExampleSet> examples;  // without labels
   std::vector<std::string> files;              // one per example, relative to the folder
 };
-// Reads one picture, or all pictures of a folder and its subfolders, sorted by path.
+// Reads one picture, those that a table lists, or all pictures of a folder and its subfolders, sorted by
+// path.
 NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesystem::path& place);
 
 // Reads a data set's test pictures, or all if it has none. Their classes are among shape.class_names. `given`

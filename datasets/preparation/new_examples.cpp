@@ -11,6 +11,7 @@
 #include "datasets/arrays/array_options.h"
 #include "datasets/files/data_file.h"
 #include "datasets/pictures/formats/raster.h"
+#include "datasets/pictures/picture_table.h"
 #include "datasets/pictures/pictures.h"
 #include "datasets/wrappers/mapped_examples.h"
 
@@ -95,7 +96,7 @@ NewExamples read_new_examples(const DataDescription& description, const std::fil
   if (is_folder && !takes_pictures)
     throw FileError(file.string() +
                     ": a folder, but the model reads no images; expected a table or a .npy file");
-  if (is_folder || (takes_pictures && is_picture_file(file))) {
+  if (is_folder || (takes_pictures && (is_picture_file(file) || !find_picture_tables(file).train.empty()))) {
     ExampleShape shape = description.shape;
     shape.kind = FeatureKind::pixels;  // a description from a server without data lacks the kind
     NamedPictures pictures = within_memory(file.string(), [&] { return read_named_pictures(shape, file); });

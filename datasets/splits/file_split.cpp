@@ -40,6 +40,8 @@ class IndexClaims {
         chosen.push_back(index);
       } else if (found != places_.end() && *found == index) {
         chosen.push_back(static_cast<std::uint32_t>(found - places_.begin()));
+      } else {
+        ++skipped_;
       }
     }
   }
@@ -56,12 +58,13 @@ class IndexClaims {
     return clients;
   }
 
-  std::int64_t unclaimed() const { return std::ranges::count(is_taken_, false); }
+  std::int64_t skipped() const { return skipped_; }
 
  private:
   std::string file_, part_;
   std::vector<std::uint32_t> places_;
   std::vector<bool> is_taken_;
+  std::int64_t skipped_ = 0;  // indices of examples that the set lacks
 };
 
 // Gives each test example the client that lists it, or else an owner without a name.
@@ -139,8 +142,10 @@ void divide_by_file(const Options& options, const PartitionFile& file, LabelledE
   IndexClaims claims(path, train, "training");
   std::vector<std::uint32_t> trained, held;
   std::vector<std::int32_t> clients = claims.take_all(file.train, file.names, trained);
+  const std::int64_t before = train.set->size();
   if (trained.empty()) throw FileError(path + ": all its training examples are left out");
-  if (file.held_out || (!test.set && !file.test.empty())) {
+  const bool holds_out = file.held_out || (!test.set && !file.test.empty());
+  if (holds_out) {
     claims.take(held_out_of(path, file), "the test examples", held);
     test = train;
     assign_test_examples(path, file, "training", test);
@@ -152,7 +157,10 @@ void divide_by_file(const Options& options, const PartitionFile& file, LabelledE
   train.owners = std::move(clients);
   train.owner_names = file.names;
   train.names_decide = false;
-  if (const std::int64_t unused = claims.unclaimed(); unused > 0)
+  if (claims.skipped() > 0)
+    log_warning(path + ": " + std::to_string(claims.skipped()) +
+                " indices are not used, since their rows lack values or are not marked train");
+  if (const std::int64_t unused = before - train.set->size() - (holds_out ? test.set->size() : 0); unused > 0)
     log_info(path + ": " + std::to_string(unused) + " examples of the data are in no list, and are not used");
   if (const auto empty = std::ranges::count_if(file.train, &PartitionFile::Indices::empty); empty > 0)
     log_warning(path + ": " + std::to_string(empty) + " of " + std::to_string(file.names.size()) +

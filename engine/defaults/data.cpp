@@ -207,6 +207,15 @@ void choose_partition_file(Options& options) {
     throw ConfigError(chosen +
                       ": not in a private run, since one example less would move all later ones to " +
                       "other clients; give a column or an array of owners, or a folder per site");
+  // A later flag asks for another partition. An earlier one is that of the run which wrote the file.
+  const Options::Input *const method = options.find_input("data.partition"), *const file = options.find_input(
+                                                                                 "data.partition_file");
+  if (method != nullptr && method->value != "file" && !path.empty()) {
+    if (file != nullptr && method > file)
+      throw ConfigError("data.partition = " + method->value + ": " + chosen +
+                        " replaces it; to divide anew, give an empty data.partition_file");
+    log_info(chosen + ": replaces data.partition = " + method->value);
+  }
   options.unset("data.shards_per_client");
   options.fit("data.partition", "file", "data.partition_file is given");
 }
@@ -319,7 +328,7 @@ void choose_dataset(Options& options) {
       options.fit("data.dataset", "csv", "data.columns is given");
     return;
   }
-  const std::optional<std::string> kind = dataset_at(path, names_features(options));
+  const std::optional<std::string> kind = dataset_at(path, options);
   if (!kind) {
     if (std::error_code ignored; !std::filesystem::exists(path, ignored))
       throw FileError(key + " = " + path + ": no such file or folder");

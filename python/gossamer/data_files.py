@@ -78,8 +78,10 @@ def _examples(data: Any) -> Iterator[Any]:
 
 def _by_client(data: Any) -> Iterable[tuple[object, Any]]:
     """Returns each client's name and data set. The name is None if there is only one data set."""
+    if isinstance(data, str | os.PathLike):
+        raise UsageError(f"{data}: expected a data set, not a path; open it first, as with datasets.load_dataset()")
     if isinstance(data, Mapping) and not _has_columns(data):
-        return data.items()
+        return _by_client(data["examples"]) if len(data) == 1 and "examples" in data else data.items()  # TFF's files
     first = data[0] if isinstance(data, list) and data else ()
     is_example = isinstance(first, tuple | dict)
     return [(None, data)] if is_example else enumerate(data)

@@ -146,7 +146,7 @@ TEST(CommandLine, UnknownWordsAreRefusedWithTheNearestKnownOne) {
 }
 
 TEST(CommandLine, MissingPartsAreNamed) {
-  EXPECT_THAT(refusal({}), StartsWith("a command is missing; expected one of init, simulate, train"));
+  EXPECT_THAT(refusal({}), StartsWith("a command is missing; expected one of init, partition, simulate, train"));
   EXPECT_EQ(refusal({"simulate", "--client.lr"}), "--client.lr: a value is missing");
   EXPECT_EQ(refusal({"simulate", "--client.lr", "--run.overwrite"}), "--client.lr: a value is missing");
   EXPECT_THAT(refusal({"plot", "--out", "x.svg"}), HasSubstr("RUN_DIR is missing"));

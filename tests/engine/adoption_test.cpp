@@ -104,6 +104,7 @@ TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
                                          "data.label",
                                          "data.mean",
                                          "data.merge_classes",
+                                         "data.offsets",
                                          "model.file_checksum",
                                          "model.mlp.hidden",
                                          "model.personal",

@@ -134,7 +134,7 @@ class Guides(PageTest):
                 (folder := self.top / "scans" / site / name).mkdir(parents=True)
                 for i in range(count):
                     (folder / f"{i}.pgm").write_bytes(b"P5 8 8 255\n" + bytes([shade] * 63 + [i]))
-        self.follow("published_data")
+        self.follow("published_data", points=None)
 
     def test_fedavg_and_easgd_on_a_table_with_label_skew(self):
         rng = random.Random(0)

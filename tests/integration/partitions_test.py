@@ -94,6 +94,7 @@ class Partitions(Init):
                                 ("[" * 100_000, "nested too deeply")):
             self.assertIn(reason, self.refusal(content).replace("'", '"').replace('client"s', "client's"))
         self.assertIn("p.json has 2 clients", self.refusal([[0, 1], [2, 3]], "--data.clients 3", 2))
+        self.assertIn("replaces it", self.refusal([[0, 1], [2, 3]], "--data.partition iid", 2))
         self.assertIn("not in a private run", self.refusal([[0, 1]], "--privacy.mechanism gaussian", 2))
 
     def test_a_resumed_run_keeps_its_file(self):

@@ -92,6 +92,12 @@ class Arrays(Published):
                              ("wrong.npz", r"accuracy 0\.0(?s:.*)examples 90")):
             self.assertRegex(self.gossamer("evaluate", "--model", "out/model.safetensors", "--input", file), wanted)
 
+    def test_images_of_floats_are_scaled_as_one(self):
+        images = numpy.random.default_rng(1).random((90, 16, 16), "float32")
+        for factor, wanted in (1, {"data.mean": "0.5", "data.standardize": None}), (9, {"data.mean": None, "data.standardize": "shared"}):
+            numpy.savez("a.npz", x=factor * images, y=self.y)
+            self.assert_has(self.init("a.npz"), wanted)
+
     def test_tokens_per_site_hold_out_their_own_ends(self):
         pathlib.Path("files").mkdir()
         for k, site in enumerate(SITES):
@@ -130,8 +136,7 @@ class Pictures(Published):
         self.folders("outside/{part}/{site}")
         wanted = self.model_of("inside")
         self.assert_sizes((6, 12, 18), (2, 4, 6))
-        self.init("outside")
-        self.assertIn("if they are sites, give data.classes = 0,1", self.said)
+        self.assertIn("as in --data.classes 0,...", self.gossamer("init", "outside", code=2))
         self.assertEqual(self.model_of("outside", "--data.classes", "0,1"), wanted)
 
         for site, _, label, i in self.rows:
@@ -141,6 +146,12 @@ class Pictures(Published):
         write_table("isic/train_test_split", rows)
         self.assertEqual(self.model_of("isic/train_test_split"), wanted)
         self.assert_has(self.keys, {"data.label": "target", "data.client_column": "center"})
+        split = self.owners()
+        for part in "train", "test":
+            self.assertEqual(split[part]["north"], [i for i, row in enumerate(self.rows) if row[:2] == ("north", part)])
+        self.assertEqual(self.trained("--data.partition_file", "p.json")["model_sha256"], wanted)
+        said = self.gossamer("predict", "--model", "out/model.safetensors", "--input", "isic/train_test_split", "-q")
+        self.assertEqual([line.split("/")[-1] for line in said.split()[1:]], [row[0] + ".png" for row in rows[1:]])
         self.assertIn("examples 12", self.gossamer("evaluate", "--model", "out/model.safetensors", "--input", "isic"))
         for separator, end, encoding in (";", "\r\n", "utf-8-sig"), ("\t", "\r\n", "utf-16"), (", ", "\r", "utf-8"):
             text = "".join(separator.join(f'"{field}"' for field in row) + end for row in [*rows, [""] * 6])
@@ -162,8 +173,15 @@ class Pictures(Published):
         self.assertIn("may be in column grade or stage", self.gossamer("init", "t.csv", code=2))
         write_table("t.csv", [*rows, ["gone.png", 0, 0]])
         self.assertIn("line 8: no such image", self.gossamer("init", "t.csv", "--data.label", "grade", code=4))
+        write_table("t.csv", [["file", "grade", "fold"], *([f"{i}.png", i % 2, "train." if i == 4 else "train"] for i in range(6))])
+        self.assertIn("line 6: 'train.'; expected train", self.gossamer("init", "t.csv", code=4))
         shutil.copytree("a", "b")
         self.assertIn("put the table into the folder", self.gossamer("init", "t.csv", "--data.label", "grade", code=4))
+
+    def test_sites_without_a_common_class_need_the_classes(self):
+        for i in range(20):
+            paint(f"set/{SITES[i % 2]}/{i % 2}/{i}.png", i % 2, i)
+        self.assertEqual(self.init("set", "--data.classes", "0,1")["data.clients"], "2")
 
     def test_subfolders_stay_in_the_classes_that_are_named(self):
         for site, _, label, i in self.rows:

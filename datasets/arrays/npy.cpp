@@ -227,7 +227,7 @@ std::size_t column_of(const NpyArray& array, std::uint64_t i) {
 // Returns text number `i`. NumPy has it in UTF-32 or as bytes, filled up with zeros.
 std::string text_at(const NpyArray& array, std::span<const std::byte> bytes, std::size_t i) {
   std::string text;
-  for (std::size_t at = i * array.letters; at < (i + 1) * array.letters; ++at) {
+  for (std::size_t at = i * array.letters; at < (i + 1) * array.letters && !text.ends_with('\0'); ++at) {
     if (array.type == NpyType::uint8) {
       text += static_cast<char>(value_at<std::uint8_t>(array, bytes, at));
     } else {

@@ -62,16 +62,19 @@ class PictureFinder {
   }
 
  private:
-  static std::string file_in(const std::filesystem::path& folder, const std::string& name) {
+  std::string file_in(const std::filesystem::path& folder, const std::string& name) {
     std::error_code ignored;
-    for (const char* ending :
-         {"", ".jpg", ".png", ".jpeg", ".JPEG", ".JPG", ".tif", ".tiff", ".bmp", ".webp", ".pgm", ".ppm"}) {
+    for (const char*& ending : endings_) {
       const std::filesystem::path file = folder / (name + ending);
-      if (std::filesystem::is_regular_file(file, ignored) && is_picture_file(file)) return file.string();
+      if (!std::filesystem::is_regular_file(file, ignored) || !is_picture_file(file)) continue;
+      std::swap(ending, endings_.front());  // the next file most likely has it too
+      return file.string();
     }
     return "";
   }
 
+  std::vector<const char*> endings_{"",     ".jpg",  ".png", ".jpeg", ".JPEG", ".JPG",
+                                    ".tif", ".tiff", ".bmp", ".webp", ".pgm",  ".ppm"};
   std::filesystem::path table_;
   std::vector<std::filesystem::path> folders_;  // the first `near_` of them have priority
   std::size_t near_ = 0, last_ = 0;

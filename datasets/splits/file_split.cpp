@@ -82,8 +82,10 @@ void assign_test_examples(const std::string& path, const PartitionFile& file, co
 PartitionFile::Indices held_out_of(const std::string& path, const PartitionFile& file) {
   PartitionFile::Indices tested = file.test | std::views::join | std::ranges::to<std::vector>();
   if (!file.held_out) return tested;
-  const std::set<std::uint32_t> held(file.held_out->begin(), file.held_out->end());
-  const auto other = std::ranges::find_if(tested, [&](std::uint32_t index) { return !held.contains(index); });
+  PartitionFile::Indices held = *file.held_out;
+  std::ranges::sort(held);
+  const auto other = std::ranges::find_if(
+      tested, [&](std::uint32_t index) { return !std::ranges::binary_search(held, index); });
   if (other != tested.end())
     throw FileError(path + ": index " + std::to_string(*other) + " is in test, but not in held_out");
   return *file.held_out;

@@ -87,6 +87,10 @@ def _by_client(data: Any) -> Iterable[tuple[object, Any]]:
     return [(None, data)] if is_example else enumerate(data)
 
 
+def _is_scalar(value: Any) -> bool:
+    return value is None or np.isscalar(value) or getattr(value, "ndim", None) == 0
+
+
 def _text(value: Any) -> str:
     return value.decode() if isinstance(value, bytes) else str(value.item() if hasattr(value, "item") else value)
 
@@ -129,8 +133,7 @@ class _Writer:
         self.classes = getattr(features.get(self.label), "names", [])
         if self.inputs is None:
             others.remove(self.label)
-            self.inputs = [name for name in others if not np.isscalar(row[name]) and getattr(row[name], "ndim", 1)
-                           and row[name] is not None] or others
+            self.inputs = [name for name in others if not _is_scalar(row[name])] or others
             if unused := [name for name in others if name not in self.inputs]:
                 logger.warning("not saved: %s; client=NAME names the column of clients, inputs=[...] others", unused)
 

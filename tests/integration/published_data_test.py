@@ -94,7 +94,8 @@ class Arrays(Published):
 
     def test_images_of_floats_are_scaled_as_one(self):
         images = numpy.random.default_rng(1).random((90, 16, 16), "float32")
-        for factor, wanted in (1, {"data.mean": "0.5", "data.standardize": None}), (9, {"data.mean": None, "data.standardize": "shared"}):
+        for factor, wanted in ((1, {"data.mean": "0.5", "data.standardize": None}),
+                               (9, {"data.mean": None, "data.standardize": "shared"})):
             numpy.savez("a.npz", x=factor * images, y=self.y)
             self.assert_has(self.init("a.npz"), wanted)
 
@@ -173,7 +174,8 @@ class Pictures(Published):
         self.assertIn("may be in column grade or stage", self.gossamer("init", "t.csv", code=2))
         write_table("t.csv", [*rows, ["gone.png", 0, 0]])
         self.assertIn("line 8: no such image", self.gossamer("init", "t.csv", "--data.label", "grade", code=4))
-        write_table("t.csv", [["file", "grade", "fold"], *([f"{i}.png", i % 2, "train." if i == 4 else "train"] for i in range(6))])
+        write_table("t.csv", [["file", "grade", "fold"],
+                              *([f"{i}.png", i % 2, "train." if i == 4 else "train"] for i in range(6))])
         self.assertIn("line 6: 'train.'; expected train", self.gossamer("init", "t.csv", code=4))
         shutil.copytree("a", "b")
         self.assertIn("put the table into the folder", self.gossamer("init", "t.csv", "--data.label", "grade", code=4))
@@ -202,7 +204,8 @@ class Pictures(Published):
 
 class Columns(Published):
     def test_init_names_the_candidates_for_the_label(self):
-        write_table("t.csv", [["age", "diagnosis_a", "diagnosis_b", "e"], *([i % 17, i % 2, 1 - i % 2, i % 3] for i in range(60))])
+        write_table("t.csv", [["age", "diagnosis_a", "diagnosis_b", "e"],
+                              *([i % 17, i % 2, 1 - i % 2, i % 3] for i in range(60))])
         self.assertIn("diagnosis_a, diagnosis_b, e (the last)", self.gossamer("init", "t.csv", code=2))
         self.assertEqual(self.init("t.csv", "--data.label", "e")["data.label"], "e")
 
@@ -223,7 +226,7 @@ class Columns(Published):
                 self.assertGreater(self.trained()["final_test_r2"], .95)
                 said = self.gossamer("predict", "--model", "out/model.safetensors", "--input", path, "-q")
                 self.assertLess(numpy.abs(numpy.array(said.split()[1:], float) - y).mean(), .02)
-                self.assertRegex(self.gossamer("evaluate", "--model", "out/model.safetensors", "--input", path), r"r2 0\.9")
+                self.assertIn("r2 0.9", self.gossamer("evaluate", "--model", "out/model.safetensors", "--input", path))
         plain = "simulate --data.path t.csv --data.target number --data.clients 2 --cohort.fraction 1 --run.out plain"
         self.gossamer(*plain.split(), "--run.rounds", "10")
         self.gossamer(*plain.split(), "--run.rounds", "20", "--run.resume")
@@ -269,9 +272,11 @@ class Models(Published):
         x = numpy.random.default_rng(1).normal(size=(60, 4)).astype("float32")
         for classes in 3, 5:
             numpy.savez(f"{classes}.npz", x=x, y=numpy.arange(60) % classes)
-            save(torch.nn.Sequential(torch.nn.Linear(4, 6), torch.nn.ReLU(), torch.nn.Linear(6, classes)), f"{classes}.pt")
+            layers = torch.nn.Linear(4, 6), torch.nn.ReLU(), torch.nn.Linear(6, classes)
+            save(torch.nn.Sequential(*layers), f"{classes}.pt")
         run = "simulate --data.clients 2 --cohort.fraction 1 --run.rounds 1 --run.overwrite"
-        for model, body, head in ("--model.name mlp --model.mlp.hidden 6", "fc1", "fc2"), ("--model.file {}.pt", "0", "2"):
+        for model, body, head in (("--model.name mlp --model.mlp.hidden 6", "fc1", "fc2"),
+                                  ("--model.file {}.pt", "0", "2")):
             self.gossamer(*f"{run} {model.format(3)} --data.path 3.npz --run.out first".split())
             again = f"{run} {model.format(5)} --data.path 5.npz --client.lr 1e-20 --run.out second"
             for file in "model.safetensors", "model.pt":

@@ -80,7 +80,8 @@ class Tables(Exports):
             model = self.train(file[0], f"--data.path {file} --data.target number --model.name logistic")
             wanted = [float(row["number"]) for row in self.predicted(model, file)]
             self.assertGreater(np.ptp(wanted), .1)
-            np.testing.assert_allclose(self.export(model)[0].run(**inputs)["predicted_number"], wanted, rtol=0, atol=1e-5)
+            found = self.export(model)[0].run(**inputs)["predicted_number"]
+            np.testing.assert_allclose(found, wanted, rtol=0, atol=1e-5)
 
     def write_wards(self, name, wards):
         """Returns the inputs of the export."""

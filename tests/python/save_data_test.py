@@ -36,7 +36,8 @@ class SaveData(unittest.TestCase):
         wanted = {"x_train": self.x[:5].tolist(), "y_train": [0, 1, 2, 2, 1], "client_train": list("00111"),
                   "x_test": self.x[5:].tolist(), "y_test": [0], "client_test": ["1"]}
         self.assertEqual(self.saved([pairs[:2], pairs[2:5]], {1: pairs[5:]}), wanted)
-        groups = {name: {"pixels": self.x[rows], "label": self.y[rows]} for name, rows in (("0", [0, 1]), ("1", [2, 3, 4]))}
+        groups = {name: {"pixels": self.x[rows], "label": self.y[rows]}
+                  for name, rows in (("0", [0, 1]), ("1", [2, 3, 4]))}
         self.assertEqual(self.saved({"examples": groups}, {"1": pairs[5:]}), wanted)
         rows = [{"x": x, "y": y, "writer": int(i > 1)} for i, (x, y) in enumerate(pairs)]
         self.assertEqual(self.saved({"train": rows[:5], "validation": rows[5:]}, client="writer"), wanted)
@@ -60,7 +61,8 @@ class SaveData(unittest.TestCase):
     def test_doubts_leave_no_files(self):
         for data, reason in (([{"a": 1, "b": 2}], r"any of \['a', 'b'\]"), ([{"text": "hi", "label": 0}], "tokens"),
                              ([([1], 0), ([1, 2], 0)], "example 1"), ([([1], 0), ([1.5], 0)], "float64"),
-                             ([([1], 0), ([1], "a")], "names and numbers"), ([], "no examples"), ("a.h5", "not a path")):
+                             ([([1], 0), ([1], "a")], "names and numbers"), ([], "no examples"),
+                             ("a.h5", "not a path")):
             with self.assertRaisesRegex(gossamer.UsageError, reason):
                 gossamer.save_data(self.top / "set", data)
             self.assertEqual(list(self.top.iterdir()), [])
@@ -82,7 +84,8 @@ class SaveData(unittest.TestCase):
                                       "character": datasets.ClassLabel(names=["b", "a"])})
         datasets.Dataset.from_dict({"image": [Image.new("L", (1, 1), k) for k in (3, 4)], "writer_id": ["f1", "f0"],
                                     "character": [1, 0]}, features).to_parquet(self.top / "train.parquet")
-        data = datasets.load_dataset("parquet", data_files=str(self.top / "train.parquet"), cache_dir=self.top / "cache")
+        data = datasets.load_dataset("parquet", data_files=str(self.top / "train.parquet"),
+                                     cache_dir=self.top / "cache")
         self.assertEqual(self.saved(data, client="writer_id"), {
             "x_train": [[[3]], [[4]]], "y_train": [1, 0], "client_train": ["f1", "f0"], "classes": ["b", "a"]})
 

@@ -83,7 +83,7 @@ def write_inputs(folder):
     speeches = (f"ROLE {turn % SITES}:\n" + " ".join(rng.choices(words, k=40)) for turn in range(16))
     write(folder / "shakespeare/input.txt", "\n\n".join(speeches) + "\n")
     write(folder / "tokens/train.npy", npy("i", (9000,), rng.choices(range(10), k=9000)))
-    write(folder / "lists.json", json.dumps([list(range(site * site * 5, (site + 1) ** 2 * 5)) for site in range(SITES)]))
+    write(folder / "lists.json", json.dumps([list(range(5 * k * k, 5 * (k + 1) ** 2)) for k in range(SITES)]))
     write(folder / "parts.json", json.dumps({
         f"site{site}": {"train": list(range(32 + site, 90, SITES)), "test": list(range(site, 30, SITES))}
         for site in range(SITES)}))

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <format>
 #include <optional>
 #include <ranges>
 #include <set>
@@ -53,8 +54,8 @@ class PictureFinder {
       const std::string file = file_in(folders_[i], name);
       if (file.empty()) continue;
       if (std::error_code ignored; !found.empty() && !std::filesystem::equivalent(file, found, ignored))
-        throw FileError(table_.string() + ": " + shown(written) + " may be " + found + " or " + file +
-                        "; put the table into the folder of its images");
+        throw FileError(std::format("{}: {} may be {} or {}; put the table into the folder of its images",
+                                    table_.string(), shown(written), found, file));
       found = file;
       last_ = i;
     }

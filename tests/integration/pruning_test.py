@@ -125,11 +125,11 @@ class Slow(Pruning):
 
     def test_an_extended_run_keeps_its_schedule(self):
         keys = "--data.clients 2 --pruning.method magnitude --server.checkpoint_every 3"
-        folder = self.simulated(f"{keys} --run.rounds 6")
-        self.assertIn("pruning.end_round = 4, not 6", self.finish(
-            self.start("simulate", f"{keys} --run.rounds 9 --run.resume --run.out {folder}"), code=2))
-        self.finish(self.launch(f"simulate {folder}/config.ini --run.rounds 9 --run.resume --run.out {folder}"))
-        self.assertEqual(outcome(folder), outcome(self.simulated(f"{keys} --run.rounds 9 --pruning.end_round 4")))
+        wanted = outcome(self.simulated(f"{keys} --run.rounds 9 --pruning.end_round 4"))
+        by_flags, by_file = (self.simulated(f"{keys} --run.rounds 6") for _ in range(2))
+        self.simulate(f"{keys} --run.rounds 9 --run.resume", by_flags)
+        self.finish(self.launch(f"simulate {by_file}/config.ini --run.rounds 9 --run.resume --run.out {by_file}"))
+        self.assertEqual([outcome(by_flags), outcome(by_file)], [wanted, wanted])
 
     def test_the_best_model_is_pruned_in_full(self):
         folder = self.simulated(f"--data.clients 2 {PRUNED} --run.rounds 6 --run.eval_every 1 --run.patience 1")

@@ -55,7 +55,7 @@ class WithOtherFeatures(LargeModels):
             model["w"][-1] = 60_000
             work.submit(model)
         for kind in ("float32", "float16"):
-            run = self.check_against_simulation(kind, {}, one_explodes, 5)
+            run = self.check_against_simulation(kind, {"server.outliers": "refuse"}, one_explodes, 5)
             self.assertEqual([record["clients"] for record in run.records[-2:]], [5, 4])
 
     def test_the_servers_memory_does_not_grow_with_the_cohort(self):

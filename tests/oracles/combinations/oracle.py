@@ -172,7 +172,8 @@ class Trial:
             self.draw.has_state_dir = True
             return self.straight(way)
         # --dry-run has read the files.
-        if end.code not in (0, 2) and not EXCUSED_FAILURE.search(end.error):
+        all_drop_out = self.draw.keys.get("devices.dropout") == "1" and end.error.startswith("no client has sent sums")
+        if end.code not in (0, 2) and not EXCUSED_FAILURE.search(end.error) and not all_drop_out:
             raise Finding(f"exit code {end.code}: {end.error}")
         self.note(f"{way.name} " + {0: "ran", 2: "refused"}.get(end.code, "could not train"), end.error)
         return end.summary

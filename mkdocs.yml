@@ -116,6 +116,7 @@ nav:
       - python_simulation.md
       - python.md
       - strategies.md
+      - paper.md
       - questions.md
       - large_models.md
       - frameworks.md

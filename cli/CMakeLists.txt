@@ -12,6 +12,7 @@ set(sources
   run/dry_run.cpp
   evaluate.cpp
   federation.cpp
+  run/examples_file.cpp
   run/initial_model.cpp
   list.cpp
   help/man_page.cpp
@@ -36,6 +37,7 @@ set(sources
   run/model_files.cpp
   prediction/saved_model.cpp
   prediction/test_sets.cpp
+  drawing/axis_ranges.cpp
   drawing/figure.cpp
   drawing/label_text.cpp
   drawing/panels.cpp
@@ -57,15 +59,18 @@ set(sources
   experiment/child.cpp
   experiment/claims.cpp
   experiment/command.cpp
+  experiment/common_settings.cpp
   experiment/directions.cpp
   experiment/expression.cpp
   experiment/file.cpp
   experiment/measure.cpp
+  experiment/notes.cpp
   experiment/output.cpp
   experiment/pictures.cpp
   experiment/plan.cpp
   experiment/results.cpp
   experiment/scheduler.cpp
+  experiment/scripts.cpp
   experiment/selection.cpp
   experiment/store.cpp
   experiment/tables.cpp
@@ -93,7 +98,7 @@ endif()
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources stages/edge.cpp)
 endif()
-list(APPEND sources added/app_settings.cpp added/dataset_examples.cpp added/exchange_methods.cpp
+list(APPEND sources added/added_strategy.cpp added/app_settings.cpp added/dataset_examples.cpp added/exchange_methods.cpp
                     added/loop_trainer.cpp added/module_model.cpp added/module_tensors.cpp
                     added/test_overlap.cpp added/thread_generator.cpp)
 

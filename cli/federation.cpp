@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cli/added/added_strategy.h"
 #include "cli/added/app_settings.h"
 #include "cli/run/initial_model.h"
 #include "cli/run/initial_scale.h"
@@ -21,6 +22,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/stored_values.h"
+#include "core/settings/strategy_rules.h"
 #include "core/settings/sync_kind.h"
 #include "core/system/launcher.h"
 #include "datasets/checks/data_limits.h"
@@ -75,18 +77,6 @@ bool has_other_examples(const Options& given, const Options& loaded) {
   return given.is_stored(key) && given.changed(key) && loaded.changed(key) && given.text(key) != loaded.text(key);
 }
 
-// The scale that the clients would agree on. A resumed run keeps its own.
-void measure_shared_scale(Options& options, const FederatedData& data) {
-  if (const auto stored = stored_value(options, "data.shared_scale"))
-    options.set("data.shared_scale", *stored, {Origin::stored, "as in the run that is resumed"});
-  if (data.shared_scale()->settle(given_scale(options))) return;
-  FeatureSums all(shared_width(options, data.shape()));
-  for (ClientId client = 0; client < data.clients(); ++client) all.add(data.shared_scale()->measure(client));
-  if (!data.shared_scale()->settle(all.scale()))
-    throw ConfigError("data.standardize = shared: the features have no finite means and deviations");
-  options.fit("data.shared_scale", scale_text(all.scale()), kMeasuredScale);
-}
-
 // The part of stand_in_for_sites() that needs the data.
 void do_work_of_sites(const Options& given, Options& options, const FederatedData& data, bool tells) {
   const bool measures = scales_together(options) && options.text("data.shared_scale").empty();
@@ -103,6 +93,17 @@ void do_work_of_sites(const Options& given, Options& options, const FederatedDat
 }
 
 }  // namespace
+
+void measure_shared_scale(Options& options, const FederatedData& data) {
+  if (const auto stored = stored_value(options, "data.shared_scale"))
+    options.set("data.shared_scale", *stored, {Origin::stored, "as in the run that is resumed"});
+  if (data.shared_scale()->settle(given_scale(options))) return;
+  FeatureSums all(shared_width(options, data.shape()));
+  for (ClientId client = 0; client < data.clients(); ++client) all.add(data.shared_scale()->measure(client));
+  if (!data.shared_scale()->settle(all.scale()))
+    throw ConfigError("data.standardize = shared: the features have no finite means and deviations");
+  options.fit("data.shared_scale", scale_text(all.scale()), kMeasuredScale);
+}
 
 Federation::Federation(const CommandLine& line)
     : Federation(line, line.command == "client"   ? DataUser::client
@@ -169,13 +170,17 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     set_up_split(*this);
   } else {
     make_whole_model();
+    const bool has_loop = is_added(options, "algorithm.name");
     if (keeps_zeros) fit_sparsity(options, *model);
     if (begins_run && is_private_run(options)) check_frozen_batch_norm(options, *model, is_new_private_run);
     if (begins_run && is_first && !model->traits().predicts())
       log_info("the run has no built-in metrics, since " +
                model->traits().misfit.substr(0, model->traits().misfit.find(';')));
-    if (place != RunsIn::anywhere && is_first && has_data && !is_added(options, "algorithm.name"))
+    if (place != RunsIn::anywhere && is_first && has_data && !has_loop && !is_added(options, kStrategyKey))
       warn_of_unread_settings(options);
+    // Outside a simulation, a loop reads its settings in other processes.
+    added_strategy = make_added_strategy(options, model->layout(), place == RunsIn::simulation || !has_loop);
+    strategy = added_strategy.get();
     if (begins_run && is_first) announce_forecast({given, options, *model->layout(), settle});
     if (begins_run && is_first && has_data) announce_single_batches(options, examples_a_client(options, *data));
   }

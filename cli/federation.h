@@ -33,11 +33,15 @@ struct Federation : ProgramRun {
   std::unique_ptr<FederatedData> data;
   // Has the initial values until the run begins, and is then shown the versions to evaluate or save.
   std::unique_ptr<Model> model;
+  std::shared_ptr<Strategy> added_strategy;  // owns `strategy`; null without one
   bool has_data = true;                     // false in a server that reads none
   bool is_fill_given = false;               // data.fill, which is otherwise measured
   std::optional<FeatureKind> initial_kind;  // by model.initial; a server without data knows no other
   std::string initial_of_site;              // the model.initial that a client was given, and does not train from
   std::optional<PrivacyGuarantee> inherited;  // from a teacher, by distillation.public = data
 };
+
+// Settles data.standardize = shared as the clients would. A resumed run keeps its own scale.
+void measure_shared_scale(Options& options, const FederatedData& data);
 
 }  // namespace gossamer

@@ -1,4 +1,4 @@
-// gossamer partition: how a configuration divides the examples, as a table, a picture or a file of indices.
+// gossamer partition: how a configuration divides the examples, as a table, a picture or a file.
 #include <algorithm>
 #include <format>
 #include <functional>
@@ -7,6 +7,8 @@
 #include "cli/commands.h"
 #include "cli/drawing/label_text.h"
 #include "cli/drawing/partition_picture.h"
+#include "cli/federation.h"
+#include "cli/run/examples_file.h"
 #include "cli/run/initial_scale.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -14,9 +16,11 @@
 #include "core/settings/run_kind.h"
 #include "core/text/text.h"
 #include "datasets/on_demand/passes.h"
+#include "datasets/preparation/shared_scale.h"
 #include "datasets/splits/file_split.h"
 #include "engine/defaults/data.h"
 #include "engine/defaults/defaults.h"
+#include "server/phases/registry.h"
 
 namespace gossamer {
 namespace {
@@ -85,9 +89,9 @@ void print_totals(const std::vector<ClientShare>& shares, const FederatedData& d
 
 void check_output(const Options& options, const std::string& file) {
   const std::string chosen = "--out = " + file + ": ", &name = options.text("data.dataset");
-  if (file.ends_with(".svg") || file.ends_with(".png")) return;
+  if (image_format_of(file) || file.ends_with(".safetensors")) return;
   if (!file.ends_with(".json"))
-    throw ConfigError(chosen + "expected a name that ends in .svg, .png or .json");
+    throw ConfigError(chosen + "expected a name that ends in .svg, .png, .pdf, .json or .safetensors");
   if (name == "digits" || name == "shakespeare")
     throw ConfigError(chosen + "data.dataset = " + name +
                       " has no file of single examples, so there are no indices");
@@ -120,10 +124,15 @@ int partition_command(const CommandLine& line) {
     print_totals(shares, *data);
   }
   for (const std::string& file : line.dry_run ? std::vector<std::string>() : outputs) {
-    write_atomically(file,
-                     file.ends_with(".json") ? to_json(partition_of(*data))
-                                             : partition_picture(shares, class_names, file.ends_with(".png")),
-                     is_private ? Readers::owner : Readers::by_umask);
+    const Readers readers = is_private ? Readers::owner : Readers::by_umask;
+    if (const auto format = image_format_of(file)) {
+      write_atomically(file, partition_picture(shares, class_names, *format), readers);
+    } else if (file.ends_with(".json")) {
+      write_atomically(file, to_json(partition_of(*data)), readers);
+    } else {
+      if (scales_together(options)) measure_shared_scale(options, *data);
+      write_examples(file, *data, evaluates_at_clients(options), readers);
+    }
   }
   return 0;
 }

@@ -55,7 +55,7 @@ constexpr double kSample = 44;  // of a curve, in the legend
 constexpr double kLetter = 8.2;
 
 struct Canvas {
-  bool png;
+  ImageFormat format;
   std::vector<std::string> legend;  // shortened to the picture's width
   double width;
   double panel_width;
@@ -67,11 +67,11 @@ struct Canvas {
   double legend_entry;  // its width
 };
 
-Canvas canvas_of(const Picture& picture, bool png) {
+Canvas canvas_of(const Picture& picture, ImageFormat format) {
   const auto columns = static_cast<double>(picture.columns);
   const auto rows = static_cast<double>(picture.panels.size() / picture.columns);
   Canvas canvas{};
-  canvas.png = png;
+  canvas.format = format;
   canvas.panel_width = picture.columns == 1 ? 800 : 460;
   canvas.panel_height = rows == 1 ? (picture.columns == 1 ? 480 : 380) : 300;
   canvas.width = columns * canvas.panel_width;
@@ -120,16 +120,6 @@ std::string data_of(const Picture& picture) {
   return script;
 }
 
-// A logarithmic axis spans at least a power of ten, so that it has ticks.
-double x_begin(const Panel& panel) {
-  if (!panel.x_log) return 0;
-  double least = panel.x_max / 10;
-  for (const Curve& curve : panel.curves) {
-    for (const Point& point : curve.points) least = point.x > 0 ? std::min(least, point.x) : least;
-  }
-  return least;
-}
-
 std::string ticks_script(const std::vector<double>& ticks) {
   std::vector<std::string> words;
   words.reserve(ticks.size());
@@ -138,15 +128,9 @@ std::string ticks_script(const std::vector<double>& ticks) {
 }
 
 std::string x_axis_script(const Panel& panel) {
-  double from = x_begin(panel), to = panel.x_max;
+  const auto [from, to] = x_range_of(panel);
   std::vector<double> ticks = panel.x_ticks;
-  if (!ticks.empty()) {
-    const double first = ticks.front(), last = ticks.back();
-    const double margin = last > first ? 0.04 * (last - first) : std::max(1.0, std::abs(first));
-    const double factor = last > first && panel.x_log ? std::pow(last / first, 0.04) : 2;
-    from = panel.x_log ? first / factor : first - margin;
-    to = panel.x_log ? last * factor : last + margin;
-  } else if (panel.x_log && to < 200 * from) {
+  if (ticks.empty() && panel.x_log && to < 200 * from) {
     // gnuplot would label the powers of ten alone, and there may be only one.
     const double power = std::pow(10, std::floor(std::log10(from)));
     for (const int factor : {1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}) ticks.push_back(factor * power);
@@ -165,11 +149,11 @@ std::string panel_script(const Picture& picture, const Canvas& canvas, std::size
   script += "set lmargin" + across(left + kLeft);
   script += "set rmargin" + across(left + canvas.panel_width - kRight);
   script += "set tmargin" + down(top + kTop + (panel.title.empty() ? 0 : kTitle));
-  script += "set title " + gnuplot_text(panel.title, canvas.png) + " offset 0,-0.5\n";
+  script += "set title " + gnuplot_text(panel.title, canvas.format) + " offset 0,-0.5\n";
   script += "set bmargin" + down(top + canvas.panel_height - kBottom);
-  script += "set xlabel " + gnuplot_text(panel.x_label, canvas.png) + "\n";
+  script += "set xlabel " + gnuplot_text(panel.x_label, canvas.format) + "\n";
   // gnuplot's own ylabel moves out of the picture if the ticks are long.
-  script += "set label 2 " + gnuplot_text(panel.y_label, canvas.png) + " at screen " +
+  script += "set label 2 " + gnuplot_text(panel.y_label, canvas.format) + " at screen " +
             shortest((left + kYLabel) / canvas.width) +
             ", graph 0.5 center rotate by 90 textcolor rgb '#222222'\n";
   script += "unset logscale\n" + x_axis_script(panel);
@@ -224,7 +208,7 @@ std::string legend_script(const Picture& picture, const Canvas& canvas) {
     const auto point = [&](double along) { return shortest(x + along * kSample) + " " + shortest(y) + "\n"; };
     const std::string name = "$l" + std::to_string(i);
     script += name + " << END\n" + point(0) + point(0.5) + point(1) + "END\nset label " +
-              std::to_string(i + 1) + " " + gnuplot_text(canvas.legend[i], canvas.png) + " at " +
+              std::to_string(i + 1) + " " + gnuplot_text(canvas.legend[i], canvas.format) + " at " +
               shortest(x + kSample + 8) + "," + shortest(y) + " left\n";
     samples += (i == 0 ? "plot " : ", ") + name + " with lines " + style(i) + " notitle";
     if (needs_marks(picture))
@@ -233,9 +217,9 @@ std::string legend_script(const Picture& picture, const Canvas& canvas) {
   return script + samples + "\n";
 }
 
-std::string script_of(const Picture& picture, bool png) {
-  const Canvas canvas = canvas_of(picture, png);
-  std::string script = data_of(picture) + gnuplot_preamble(canvas.width, canvas.height, png);
+std::string script_of(const Picture& picture, ImageFormat format) {
+  const Canvas canvas = canvas_of(picture, format);
+  std::string script = data_of(picture) + gnuplot_preamble(canvas.width, canvas.height, format);
   for (std::size_t i = 0; i < picture.panels.size(); ++i) script += panel_script(picture, canvas, i);
   return script + legend_script(picture, canvas) + "unset multiplot\nset output\n";
 }
@@ -264,18 +248,42 @@ std::string first_line_with_text(std::FILE* file) {
 
 }  // namespace
 
+std::pair<double, double> x_range_of(const Panel& panel) {
+  if (panel.x_range) return *panel.x_range;
+  if (!panel.x_ticks.empty()) {
+    const double first = panel.x_ticks.front(), last = panel.x_ticks.back();
+    const double margin = last > first ? 0.04 * (last - first) : std::max(1.0, std::abs(first));
+    const double factor = last > first && panel.x_log ? std::pow(last / first, 0.04) : 2;
+    return panel.x_log ? std::pair{first / factor, last * factor} : std::pair{first - margin, last + margin};
+  }
+  if (!panel.x_log) return {0, panel.x_max};
+  // A logarithmic axis spans at least a power of ten, so that it has ticks.
+  double least = panel.x_max / 10;
+  for (const Curve& curve : panel.curves) {
+    for (const Point& point : curve.points) least = point.x > 0 ? std::min(least, point.x) : least;
+  }
+  return {least, panel.x_max};
+}
+
+std::optional<ImageFormat> image_format_of(const fs::path& file) {
+  if (file.extension() == ".svg") return ImageFormat::svg;
+  if (file.extension() == ".png") return ImageFormat::png;
+  return file.extension() == ".pdf" ? std::optional(ImageFormat::pdf) : std::nullopt;
+}
+
 // In gnuplot's single quotes nothing but the quote itself means anything. Its SVG escapes < and most &, but
 // neither the > of "]]>" nor the & of "&#x": that is how the others get through.
-std::string gnuplot_text(const std::string& text, bool png) {
+std::string gnuplot_text(const std::string& text, ImageFormat format) {
+  const bool is_svg = format == ImageFormat::svg;
   std::string inside;
   for (const char c : printable_label(text)) {
     if (c == '\'') inside += '\'';
     // gnuplot 6 reads \U+0041 as a letter, even there. U+2060 is invisible.
     if (c == '+' && inside.ends_with("\\U")) {
-      inside += png ? "\u2060+" : "&#x2B;";
+      inside += is_svg ? "&#x2B;" : "\u2060+";
       continue;
     }
-    if (!png && (c == '&' || c == '>')) {
+    if (is_svg && (c == '&' || c == '>')) {
       inside += c == '&' ? "&#x26;" : "&#x3E;";
     } else {
       inside += c;
@@ -284,18 +292,20 @@ std::string gnuplot_text(const std::string& text, bool png) {
   return "'" + inside + "'";
 }
 
-std::string gnuplot_preamble(double width, double height, bool png) {
+std::string gnuplot_preamble(double width, double height, ImageFormat format) {
   const std::string size = " size " + shortest(width) + "," + shortest(height);
+  std::string script = "set terminal svg noenhanced font 'Helvetica,Arial,DejaVu Sans,sans-serif,15'" + size;
   // A PNG is drawn at twice the size, for screens with fine pixels.
-  std::string script = png ? "set terminal pngcairo noenhanced fontscale 2 linewidth 2 pointscale 2 font 'DejaVu "
-                  "Sans,11' size " +
-                      shortest(2 * width) + "," + shortest(2 * height) +
-                      " background '#ffffff'\n"
-                : "set terminal svg noenhanced font 'Helvetica,Arial,DejaVu Sans,sans-serif,15' background "
-                  "'#ffffff'" +
-                      size + "\n";
+  if (format == ImageFormat::png)
+    script = "set terminal pngcairo noenhanced fontscale 2 linewidth 2 pointscale 2 font 'DejaVu Sans,11' size " +
+             shortest(2 * width) + "," + shortest(2 * height);
+  // A pixel is half a point, so two panels fill a line of a paper.
+  if (format == ImageFormat::pdf)
+    script = "set terminal pdfcairo noenhanced linewidth 0.7 pointscale 0.7 font 'DejaVu Sans,11' size " +
+             shortest(width / 144) + "," + shortest(height / 144);
+  script += " background '#ffffff'\n";
   script +=
-      "set encoding utf8\nset multiplot\nunset key\n"
+      "set encoding utf8\nset multiplot\nunset key\nset clip two\n"
       "set border 3 lc rgb '#666666' lw 1\nset tics nomirror out scale 0.5 textcolor rgb '#333333'\n"
       "set grid lc rgb '#dddddd' lt 1 lw 0.8\nset format '%g'\n"
       "set xlabel textcolor rgb '#222222' offset 0,0.4\n";
@@ -349,7 +359,7 @@ std::string run_gnuplot(const std::string& script) {
 }
 
 void draw(const Picture& picture, const fs::path& out) {
-  write_atomically(out, run_gnuplot(script_of(picture, out.extension() == ".png")));
+  write_atomically(out, run_gnuplot(script_of(picture, image_format_of(out).value_or(ImageFormat::svg))));
 }
 
 }  // namespace gossamer

@@ -37,7 +37,11 @@ struct Panel {
   std::vector<Curve> curves;
   std::vector<double> x_ticks{};  // ascending; if there are some, the axis spans them
   std::string title{};
+  std::optional<std::pair<double, double>> x_range{};  // else the axis follows from x_max and the curves
 };
+
+// Returns the ends of a panel's x axis.
+std::pair<double, double> x_range_of(const Panel& panel);
 
 struct Picture {
   std::size_t columns = 1;
@@ -45,14 +49,18 @@ struct Picture {
   std::vector<std::string> legend;  // one name for each style; empty: none is needed
 };
 
-// Draws into `out`, an .svg or .png, which is whole or absent. Throws RunError where gnuplot is missing or
+enum class ImageFormat { svg, png, pdf };
+// Returns the format that a file's ending names, if any.
+std::optional<ImageFormat> image_format_of(const std::filesystem::path& file);
+
+// Draws into `out`, an image file, which is whole or absent. Throws RunError where gnuplot is missing or
 // fails, or `out` cannot be written.
 void draw(const Picture& picture, const std::filesystem::path& out);
 
 // For other pictures: a text in gnuplot's quotes, the commands that begin a picture of so many pixels, and
 // the picture that a script draws. The last throws like draw().
-std::string gnuplot_text(const std::string& text, bool png);
-std::string gnuplot_preamble(double width, double height, bool png);
+std::string gnuplot_text(const std::string& text, ImageFormat format);
+std::string gnuplot_preamble(double width, double height, ImageFormat format);
 std::string run_gnuplot(const std::string& script);
 
 }  // namespace gossamer

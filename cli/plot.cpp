@@ -26,9 +26,13 @@ namespace fs = std::filesystem;
 void check(const PlotRequest& request) {
   check_axes({request.x, request.y}, "--x", "--y");
   const std::string ending = request.out.extension().string();
-  if (ending != ".svg" && ending != ".png" && ending != ".html" && ending != ".csv") {
+  if (!image_format_of(request.out) && ending != ".html" && ending != ".csv") {
     throw ConfigError("--out = " + request.out.string() +
-                      ": expected a name that ends in .html, .svg, .png or .csv");
+                      ": expected a name that ends in .html, .svg, .png, .pdf or .csv");
+  }
+  for (const AxisRanges* ranges : {&request.x_ranges, &request.y_ranges}) {
+    if (!ranges->ends.empty() && !image_format_of(request.out))
+      throw ConfigError(ranges->place + ": only for .svg, .png and .pdf");
   }
 }
 
@@ -113,7 +117,7 @@ std::string to_csv(const std::vector<PlottedRun>& runs, const std::vector<std::s
   const std::size_t first_y = columns.size();
   columns.insert(columns.end(), fields.y.begin(), fields.y.end());
   std::string csv = "run,round";
-  for (const PlotField& field : columns) csv += ',' + field.column;
+  for (const PlotField& field : columns) csv += ',' + csv_field(field.column);
   csv += '\n';
   for (std::size_t r = 0; r < runs.size(); ++r) {
     std::vector<PlotField::Values> values;
@@ -139,6 +143,13 @@ PlotRequest plot_request(const CommandLine& line) {
   if (const auto x = line.extra.find("x"); x != line.extra.end()) request.x = split(x->second);
   if (const auto y = line.extra.find("y"); y != line.extra.end()) request.y = split(y->second);
   if (const auto out = line.extra.find("out"); out != line.extra.end()) request.out = out->second;
+  const auto ranges = [&](const std::string& flag, std::size_t fields) {
+    const auto given = line.extra.find(flag);
+    return given == line.extra.end() ? AxisRanges()
+                                     : parse_axis_ranges("--" + flag + " = " + given->second, given->second, fields);
+  };
+  request.x_ranges = ranges("x-range", request.x.size());
+  request.y_ranges = ranges("y-range", request.y.size());
   request.log_x = line.extra.contains("log");
   request.each = line.extra.contains("each");
   check(request);
@@ -163,6 +174,7 @@ void plot(const PlotRequest& request) {
     return;
   }
   if (request.runs.size() == 1) figure.picture.legend.clear();
+  set_axis_ranges(figure.picture, request.x_ranges, request.y_ranges);
   draw(figure.picture, request.out);
 }
 

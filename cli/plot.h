@@ -5,13 +5,14 @@
 #include <vector>
 
 #include "cli/command_line.h"
+#include "cli/drawing/axis_ranges.h"
 #include "core/run_folder.h"
 
 namespace gossamer {
 
 // One picture: a grid of panels, one column for each x and one row for each y, with a curve for each run.
 // Runs that differ in nothing but their seed are one curve, their mean, in a band of one standard deviation.
-// `out` says by its ending what is written: .svg, .png, .html or .csv.
+// `out` says by its ending what is written: .svg, .png, .pdf, .html or .csv.
 struct PlotRequest {
   std::vector<std::filesystem::path> runs;
   std::vector<std::string> x{"round"};
@@ -19,6 +20,7 @@ struct PlotRequest {
   std::filesystem::path out = "curve.svg";
   bool each = false;   // a curve for each run, even if runs differ in nothing but their seed
   bool log_x = false;  // logarithmic x axes, for runs whose lengths differ by orders of magnitude
+  AxisRanges x_ranges{}, y_ranges{};  // of an image
 };
 
 // From the words of `gossamer plot`. Throws ConfigError, with the choices, on an unknown field or ending.

@@ -1,7 +1,9 @@
 // gossamer simulate: virtual clients in one process.
+#include <cstdlib>
 #include <numeric>
 
 #include "cli/commands.h"
+#include "cli/experiment/child.h"
 #include "cli/federation.h"
 #include "cli/peers.h"
 #include "cli/run/dry_run.h"
@@ -42,7 +44,7 @@ void simulate_server(Federation& federation) {
 // A script in between may give each copy a run of its own.
 void check_launch() {
   const auto launch = find_launch();
-  if (!launch || launch->copies == 1) return;
+  if (!launch || launch->copies == 1 || std::getenv(experiment::kRunVariable) != nullptr) return;
   const std::string problem = launch->describe() +
                               ", and each simulates a run of its own; use mpirun with gossamer train for one "
                               "run on all ranks, or unset that variable for separate runs";

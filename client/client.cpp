@@ -31,11 +31,14 @@ Client::Client(const Options& options, const FederatedData& data, std::unique_pt
 }
 
 Result<Parcel> Client::take_part(const Parcel& models, ClientState* state, std::function<bool()> called_off) {
+  trained_samples_ = 0;
   auto opened = journey_.open(models, state);
   if (!opened) return opened.fault();
   const auto* const work = std::get_if<Assignment>(&opened.value());
   if (work == nullptr) return std::get<Parcel>(std::move(opened).value());
-  return journey_.close(*work, replica_->train(*work, std::move(called_off)));
+  Result<Update> update = replica_->train(*work, std::move(called_off));
+  if (update) trained_samples_ = update.value().info.samples;
+  return journey_.close(*work, std::move(update));
 }
 
 Result<PrivateUpdate> Client::train(std::span<const float> model, TrainTask task, double clip_norm) {

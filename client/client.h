@@ -34,6 +34,9 @@ class Client {
   // take_part().
   void go_on(const FrameHeader& model, ClientState* state, std::function<bool()> called_off = {});
 
+  // Returns the samples of the last take_part(), which its frames may hide.
+  std::int64_t trained_samples() const noexcept { return trained_samples_; }
+
   // Whether take_part() needs a state.
   bool keeps_state() const noexcept { return journey_.keeps_state(); }
 
@@ -54,6 +57,7 @@ class Client {
  private:
   std::unique_ptr<Replica> replica_;  // stays in place, since the journey's handlers refer to it
   Journey journey_;
+  std::int64_t trained_samples_ = 0;
 };
 
 }  // namespace gossamer

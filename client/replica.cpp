@@ -23,6 +23,7 @@ TrainTask to_train_task(const Assignment& work, std::function<bool()> called_off
   task.steps = work.terms.steps;
   task.model_round = work.terms.model_round;
   task.mask = work.mask;
+  task.settings = work.settings;
   return task;
 }
 

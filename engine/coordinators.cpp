@@ -52,8 +52,10 @@ std::unique_ptr<Coordinator> make_coordinator(const Options& options,
 
 std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerParts parts) {
   if (setup.strategy == nullptr && !setup.coordinator && !setup.options.text(kStrategyKey).empty())
-    throw ConfigError("server.strategy = " + setup.options.text(kStrategyKey) +
-                      ": this server has no strategy; pass strategy= in Python, or leave the setting out");
+    throw ConfigError(
+        "server.strategy = " + setup.options.text(kStrategyKey) +
+        ": this server has no such strategy; call add_strategy() in C++, pass strategy= in Python, "
+        "or leave the setting out");
   auto coordinator = setup.coordinator ? setup.coordinator() : make_base_coordinator(setup, std::move(parts));
   if (setup.strategy != nullptr) coordinator->use(*setup.strategy);
   return coordinator;

@@ -34,5 +34,5 @@ gossamer_library(gossamer_server
     pruning/filters.cpp pruning/magnitude.cpp pruning/mask_choice.cpp pruning/pruner.cpp
     shards/shard_role.cpp copies/copy_gate.cpp copies/held_range.cpp copies/holder_process.cpp copies/order_log.cpp
     copies/replicated_holders.cpp copies/replicated_shards.cpp shards/shard_registry.cpp
-    aggregators/ranged_rounds.cpp driver/update_store.cpp strategy/round_plan.cpp cohort/turns.cpp driver/stall_watch.cpp
+    aggregators/ranged_rounds.cpp driver/update_store.cpp strategy/round_plan.cpp strategy/strategy_records.cpp cohort/turns.cpp driver/stall_watch.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms)

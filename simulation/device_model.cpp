@@ -96,6 +96,14 @@ void check_energy_names(const std::string& path, const std::vector<std::string_v
 
 }  // namespace
 
+std::int64_t samples_of_work(std::int64_t examples, std::int64_t steps, std::int64_t epochs, std::int64_t batch) {
+  if (steps == 0) return examples * epochs;
+  if (batch == 0 || batch >= examples) return steps * examples;
+  // Each pass over the data ends with what is left, a batch that may be smaller.
+  const std::int64_t steps_a_pass = (examples + batch - 1) / batch;
+  return steps / steps_a_pass * examples + steps % steps_a_pass * batch;
+}
+
 DeviceModel::DeviceModel(const Options& options)
     : common_{options.real("devices.speed"), options.real("network.up_mbps") * kBytesPerMegabit,
               options.real("network.down_mbps") * kBytesPerMegabit, energy_profile(options)},
@@ -157,15 +165,10 @@ DeviceModel::Wire DeviceModel::wire(ClientId client, Round round) const {
 std::int64_t DeviceModel::planned_samples(std::int64_t examples, ClientId client, Round round,
                                           std::int64_t asked) const {
   const std::int64_t steps = asked > 0 ? asked : steps_;
-  if (steps == 0) {
-    const bool does_a_part = straggler_fraction_ > 0 && straggler_slowdown_ <= 1 &&
-                             is_straggler(seed_, straggler_fraction_, client, round);
-    return examples * (does_a_part ? straggler_epochs(seed_, client, round, epochs_) : epochs_);
-  }
-  if (batch_ == 0 || batch_ >= examples) return steps * examples;
-  // Each pass over the data ends with what is left, a batch that may be smaller.
-  const std::int64_t steps_a_pass = (examples + batch_ - 1) / batch_;
-  return steps / steps_a_pass * examples + steps % steps_a_pass * batch_;
+  const bool does_a_part = steps == 0 && straggler_fraction_ > 0 && straggler_slowdown_ <= 1 &&
+                           is_straggler(seed_, straggler_fraction_, client, round);
+  return samples_of_work(examples, steps, does_a_part ? straggler_epochs(seed_, client, round, epochs_) : epochs_,
+                         batch_);
 }
 
 Seconds DeviceModel::training_seconds(std::int64_t examples, ClientId client, Round round,
@@ -173,6 +176,11 @@ Seconds DeviceModel::training_seconds(std::int64_t examples, ClientId client, Ro
   // Equal steps take equally long: the few examples that a short batch lacks must not decide who is late.
   const std::int64_t samples =
       has_equal_steps_ && steps > 0 ? steps * batch_ : planned_samples(examples, client, round, steps);
+  return seconds_of_samples(samples, client, round, steps);
+}
+
+Seconds DeviceModel::seconds_of_samples(std::int64_t samples, ClientId client, Round round,
+                                        std::int64_t steps) const {
   return static_cast<double>(samples) / device(client).speed * slowness(client, round) *
          step_factor(samples, client, round, steps);
 }

@@ -9,6 +9,9 @@
 
 namespace gossamer {
 
+// Returns the examples, with repeats, of so many steps, or with 0 steps of so many epochs.
+std::int64_t samples_of_work(std::int64_t examples, std::int64_t steps, std::int64_t epochs, std::int64_t batch);
+
 // How long a virtual client would have taken. Pure functions of the configuration, the client and its round
 // of work: nothing depends on the order in which they are asked. Immutable; safe from any thread.
 class DeviceModel {
@@ -37,6 +40,8 @@ class DeviceModel {
   // Local training of one round on a client with `examples` examples.
   // `steps`: local steps that the server asked for; 0: as configured.
   Seconds training_seconds(std::int64_t examples, ClientId client, Round round, std::int64_t steps = 0) const;
+  // The same for a known number of samples.
+  Seconds seconds_of_samples(std::int64_t samples, ClientId client, Round round, std::int64_t steps = 0) const;
   // Examples that a round of local training processes, counting repeats.
   std::int64_t planned_samples(std::int64_t examples, ClientId client, Round round,
                                std::int64_t steps = 0) const;

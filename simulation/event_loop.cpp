@@ -206,15 +206,41 @@ void EventLoop::pull(Work work, Seconds begin) {
   Slot& slot = slots_[work];
   const ClientId client = slot.model.header().client;
   const Round round = slot.model.header().round;
-  const Seconds here = deliver(slot, begin);
+  slot.here = deliver(slot, begin);
+  if (meter_) meter_->downloads(work, slot.model_bytes, begin, slot.here);
+  if (!slot.trains || !clients_.may_report_samples() || devices_.drops_out(client, round))
+    return spend_training(work, 0);
+  // A late client's next work must know when this one ends.
+  schedule(busy_until_ ? now_ : slot.here, EventKind::counted, work);
+}
+
+void EventLoop::count_samples(const Due& event) {
+  const bool may_report = clients_.may_report_samples();
+  if (may_report && !slots_[event.work].begun) begin(event.work);
+  const std::int64_t samples = may_report ? clients_.reported_samples(event.work) : 0;
+  make_room(slots_[event.work]);
+  // The next event takes this one's place, so that ties are broken as if nothing had been counted.
+  const std::uint64_t next = std::exchange(order_, event.order);
+  spend_training(event.work, samples);
+  order_ = next;
+  train_ahead();
+}
+
+// Schedules the one event that follows the model's arrival. Without reported samples it takes the planned ones.
+void EventLoop::spend_training(Work work, std::int64_t reported_samples) {
+  Slot& slot = slots_[work];
+  const ClientId client = slot.model.header().client;
+  const Round round = slot.model.header().round;
+  const Seconds here = slot.here;
   const double share = clients_.computed_share();
   const Seconds training =
-      slot.trains ? share * devices_.training_seconds(clients_.examples(client), client, round, slot.steps)
-                  : 0;
+      reported_samples > 0 ? devices_.seconds_of_samples(reported_samples, client, round, slot.steps)
+      : slot.trains ? share * devices_.training_seconds(clients_.examples(client), client, round, slot.steps)
+                    : 0;
   if (meter_) {
-    meter_->downloads(work, slot.model_bytes, begin, here);
     const std::int64_t samples =
-        devices_.planned_samples(clients_.examples(client), client, round, slot.steps);
+        reported_samples > 0 ? reported_samples
+                             : devices_.planned_samples(clients_.examples(client), client, round, slot.steps);
     meter_->trains(work, share * static_cast<double>(samples), training);
   }
   if (slot.may_drop_out && devices_.drops_out(client, round)) {
@@ -235,14 +261,12 @@ void EventLoop::pull(Work work, Seconds begin) {
 
 void EventLoop::call_off(const Abandon& abandon) {
   for (Work work = 0; work < slots_.size(); ++work) {
-    const Slot& slot = slots_[work];
+    Slot& slot = slots_[work];
     if (slot.due == Slot::kNothing || slot.model.header().round != abandon.round ||
         !std::ranges::binary_search(abandon.clients, slot.model.header().client))
       continue;
-    if (slot.begun) {
-      clients_.forget(work);  // what has begun ends for nobody
-      --begun_;
-    }
+    if (slot.begun) clients_.forget(work);  // what has begun ends for nobody
+    make_room(slot);
     release(work);
   }
 }
@@ -254,7 +278,7 @@ void EventLoop::schedule(Seconds time, EventKind kind, Work work) {
   slot.due = event.order;
   slot.kind = kind;
   const bool needs_training =
-      kind == EventKind::trained ||
+      kind == EventKind::counted || kind == EventKind::trained ||
       (slot.known_bytes > 0 && (kind == EventKind::pushed || kind == EventKind::arrived));
   (needs_training && !slot.begun ? planned_ : events_).push(event);
 }
@@ -295,16 +319,23 @@ void EventLoop::release(Work work) {
 
 void EventLoop::begin(Work work) {
   Slot& slot = slots_[work];
-  slot.begun = true;
-  ++begun_;
+  slot.begun = slot.is_ahead = true;
+  ++ahead_;
   clients_.begin(work, slot.model);
 }
 
+void EventLoop::make_room(Slot& slot) {
+  if (std::exchange(slot.is_ahead, false)) --ahead_;
+}
+
 void EventLoop::train_ahead() {
-  while (!planned_.empty() && begun_ < clients_.ahead()) {
+  while (!planned_.empty() && ahead_ < clients_.ahead()) {
     const Due next = planned_.top();
+    const bool is_called_off = slots_[next.work].due != next.order;
+    // The loop has turned out to report nothing, so this work is begun when it is due.
+    if (!is_called_off && slots_[next.work].kind == EventKind::counted && !clients_.may_report_samples()) return;
     planned_.pop();
-    if (slots_[next.work].due != next.order) continue;  // called off
+    if (is_called_off) continue;
     begin(next.work);
     events_.push(next);
   }
@@ -315,7 +346,7 @@ Result<Parcel> EventLoop::outcome_of(Work work) {
   if (!slots_[work].begun) begin(work);  // those begun ahead may all be due later
   Result<Parcel> outcome = clients_.outcome(work);
   slots_[work].begun = false;
-  --begun_;
+  make_room(slots_[work]);
   train_ahead();
   return outcome;
 }
@@ -340,6 +371,9 @@ Actions EventLoop::handle(const Due& event, Coordinator& coordinator, RunKeeper&
       }
       return {};
     }
+    case EventKind::counted:
+      count_samples(event);
+      return {};
     case EventKind::gave_up: {
       release(event.work);
       Actions actions = coordinator.dropped(client, round, now_);

@@ -50,7 +50,8 @@ class EventLoop {
  private:
   using Work = VirtualClients::Work;
   // pulled and pushed, where clients share the server's line: a model, or an update, comes to its turn there.
-  enum class EventKind : std::uint8_t { pulled, trained, pushed, arrived, gave_up, ready, empty };
+  // counted: a user's loop is asked for its samples, which decide when its training ends.
+  enum class EventKind : std::uint8_t { pulled, counted, trained, pushed, arrived, gave_up, ready, empty };
   static constexpr Work kDeadline = UINT32_MAX;  // in place of work: a round's deadline, or a Wake
   // Small, since a thousand of them are compared and moved all the time; the slot knows the rest.
   struct Due {
@@ -68,6 +69,7 @@ class EventLoop {
     std::uint64_t due = kNothing;  // the event that it waits for; any other is one that was called off
     Parcel model;
     Parcel update;                        // on its way
+    Seconds here = 0;                     // when the model has reached its client
     Seconds ready = 0;                    // on_request: when local training ends
     Seconds last_byte = 0;                // pushed: when the client's own link is done with it
     std::int64_t steps = 0;               // WorkTerms::steps
@@ -75,6 +77,7 @@ class EventLoop {
     std::size_t model_bytes = 0;          // without SendModel::repeated_bytes, which take no time
     EventKind kind = EventKind::arrived;  // of that event
     bool begun = false;
+    bool is_ahead = false;  // it is one of `ahead_`
     bool trains = true;  // or evaluates
     bool may_drop_out = true;
 
@@ -101,11 +104,14 @@ class EventLoop {
   void remind(Round token, Seconds at);
   void give(const SendModel& send, Parcel model);
   void pull(Work work, Seconds begin);
+  void spend_training(Work work, std::int64_t reported_samples);
+  void count_samples(const Due& event);
   void push(Work work, std::size_t bytes, Seconds leaves);
   void call_off(const Abandon& abandon);
   void schedule(Seconds time, EventKind kind, Work work);
   Due next_event();
   void begin(Work work);
+  void make_room(Slot& slot);
   void train_ahead();
   Seconds deliver(const Slot& slot, Seconds begin);
   Seconds take_in(const Slot& slot, ClientId client, Seconds begin);
@@ -138,7 +144,7 @@ class EventLoop {
   std::map<std::uint64_t, Round> deadlines_;  // by the order of their events
   std::vector<Slot> slots_;
   std::vector<Work> free_;
-  std::size_t begun_ = 0;
+  std::size_t ahead_ = 0;  // begun work that nobody has waited for yet
   std::optional<std::map<ClientId, Seconds>> busy_until_;  // where late work goes on: when it ends
   std::optional<Finish> finish_;
   std::function<bool(const RoundMetrics&)> stops_after_;

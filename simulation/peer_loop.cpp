@@ -72,8 +72,8 @@ void PeerLoop::perform_queued_actions() {
 }
 
 void PeerLoop::perform(const PeerProtocol::Train& work) {
-  // Deliver a checkpoint's public copies before the first round.
-  if (!sent_.empty() && sent_.front().share.round < work.round) deliver_sent_shares();
+  // A checkpoint's public copies come first. They take no time, since only a resumed run sends them.
+  if (!sent_.empty() && sent_.front().share.round < work.round) hand_over_sent_shares();
   granted_.erase(granted_.begin(), granted_.lower_bound(work.round));
   const auto i = static_cast<std::size_t>(work.client);
   round_[i] = work.round;
@@ -86,11 +86,19 @@ void PeerLoop::perform(const PeerProtocol::Train& work) {
   } else {
     peers_.begin(work);
   }
+  if (peers_.may_report_samples()) uncounted_.insert(work.client);
   if (lockstep_) {
     trainers_.push_back(work.client);
   } else {
-    events_[{ready_[i], order_++}] = work.client;
+    events_[{uncounted_.contains(work.client) ? began_[i] : ready_[i], order_++}] = work.client;
   }
+}
+
+void PeerLoop::charge_reported_samples(ClientId client) {
+  if (uncounted_.erase(client) == 0 || !peers_.may_report_samples()) return;
+  const auto i = static_cast<std::size_t>(client);
+  if (const std::int64_t samples = peers_.reported_samples(client); samples > 0)
+    ready_[i] = began_[i] + devices_.seconds_of_samples(samples, client, round_[i]);
 }
 
 Seconds PeerLoop::start_time_of(const PeerProtocol::Train& work) {
@@ -140,6 +148,7 @@ void PeerLoop::perform(PeerProtocol::Send& message) {
 void PeerLoop::perform(const PeerProtocol::Warn& warning) { log_warning(warning.text); }
 
 void PeerLoop::end_training(ClientId client) {
+  charge_reported_samples(client);
   auto update = peers_.outcome(client);
   const auto i = static_cast<std::size_t>(client);
   if (const auto done = done_.extract(client); done && *done.mapped() < 1) {
@@ -183,6 +192,10 @@ void PeerLoop::deliver_sent_shares() {
   }
   wires_.deliver(std::move(messages), common_round(), ready_);
   advance_clocks(ready_);
+  hand_over_sent_shares();
+}
+
+void PeerLoop::hand_over_sent_shares() {
   for (auto& [type, share] : std::exchange(sent_, {}))
     queue_actions(protocol_.arrived(type, std::move(share)));
 }
@@ -250,8 +263,12 @@ void PeerLoop::advance_async() {
   now_ = std::max(now_, next.key().first);
   if (auto* const message = std::get_if<PeerProtocol::Send>(&next.mapped())) {
     queue_actions(protocol_.arrived(message->type, std::move(message->share)));
+  } else if (const ClientId client = std::get<ClientId>(next.mapped()); uncounted_.contains(client)) {
+    charge_reported_samples(client);
+    next.key().first = ready_[static_cast<std::size_t>(client)];
+    events_.insert(std::move(next));
   } else {
-    end_training(std::get<ClientId>(next.mapped()));
+    end_training(client);
   }
 }
 

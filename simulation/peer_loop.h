@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -44,12 +45,14 @@ class PeerLoop {
 
   Seconds start_time_of(const PeerProtocol::Train& work);
   void begin_round_with_backups();
+  void charge_reported_samples(ClientId client);
   void end_training(ClientId client);
   // Advances a lockstep run, in which all peers are in one phase: training, then messages or an all-reduce.
   void advance_lockstep();
   void advance_clocks(const std::vector<Seconds>& clocks);
   Round common_round() const;
   void deliver_sent_shares();
+  void hand_over_sent_shares();
   void run_all_reduce();
   std::vector<ExchangeBytes> exchange_messages(const std::vector<PeerProtocol::Sum>& sums);
   void advance_clocks_by_steps(VirtualPeers::StepExchange floats);
@@ -75,6 +78,7 @@ class PeerLoop {
   std::map<Round, Seconds> granted_;
   std::deque<PeerProtocol::Action> actions_;
 
+  std::set<ClientId> uncounted_;           // peers whose loop may report other samples than planned
   std::vector<ClientId> trainers_;         // lockstep: the peers that are training
   std::vector<PeerProtocol::Train> held_;  // with backup workers: work held until all times are known
   std::map<ClientId, std::shared_ptr<double>> done_;  // the share of its steps that a late peer has made

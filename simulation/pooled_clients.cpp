@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "simulation/reported_samples.h"
+
 namespace gossamer {
 
 PooledClients::PooledClients(const Options& options, const FederatedData& data, TrainerPool& pool,
@@ -10,7 +12,8 @@ PooledClients::PooledClients(const Options& options, const FederatedData& data, 
     : SimulatedClients(options, std::move(states)),
       data_(data),
       pool_(pool),
-      keeps_state_(pool.clients().front()->keeps_state()) {
+      keeps_state_(pool.clients().front()->keeps_state()),
+      reports_samples_(clock_follows_loop(options)) {
   for (const auto& client : pool.clients()) share_sums_and_masks_with(options, client->journey());
 }
 
@@ -36,8 +39,13 @@ void PooledClients::begin(Work work, const Parcel& model) {
     auto received = pass_through(model);
     if (received) received = worker.take_part(received.value(), state ? &*state : nullptr);
     const bool grown = state && bytes_of(*state) != bytes;
-    return TrainedWork{model.header().client, std::move(state), grown, std::move(received)};
+    return TrainedWork{model.header().client, std::move(state), grown, std::move(received),
+                       worker.trained_samples()};
   });
+}
+
+std::int64_t PooledClients::reported_samples(Work work) {
+  return peek(training_[work], [](const TrainedWork& trained) { return trained.samples; });
 }
 
 Result<Parcel> PooledClients::outcome(Work work) {

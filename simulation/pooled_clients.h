@@ -26,6 +26,8 @@ class PooledClients final : public SimulatedClients {
   std::size_t ahead() const override { return static_cast<std::size_t>(pool_.threads()) + 1; }
 
   void begin(Work work, const Parcel& model) override;
+  bool may_report_samples() const override { return reports_samples_; }
+  std::int64_t reported_samples(Work work) override;
   Result<Parcel> outcome(Work work) override;
   void forget(Work work) override { training_[work] = {}; }
   void go_on(Work work, const FrameHeader& model) override;
@@ -37,6 +39,7 @@ class PooledClients final : public SimulatedClients {
     std::optional<ClientState> state;  // the client's state after the work
     bool grown;                        // the worker thread has reallocated the state
     Result<Parcel> update;
+    std::int64_t samples;
   };
   struct BorrowedState {
     Work work;
@@ -49,7 +52,7 @@ class PooledClients final : public SimulatedClients {
 
   const FederatedData& data_;
   TrainerPool& pool_;
-  const bool keeps_state_;
+  const bool keeps_state_, reports_samples_;
   std::vector<std::future<TrainedWork>> training_;  // indexed by Work
   std::vector<std::future<void>> continued_training_;
   std::deque<BorrowedState> borrowed_;  // states of clients that train on after answering, oldest first

@@ -9,6 +9,7 @@
 #include "comms/collectives/in_process_link.h"
 #include "core/error.h"
 #include "peers/process/peer_process_exchange.h"
+#include "simulation/reported_samples.h"
 
 namespace gossamer {
 namespace {
@@ -45,7 +46,11 @@ std::int64_t common_steps_per_round(const Options& options, const FederatedData&
 }
 
 PooledPeers::PooledPeers(const Options& options, const FederatedData& data, TrainerPool& pool)
-    : options_(options), data_(data), pool_(pool), topology_(topologies().make(options)) {
+    : options_(options),
+      data_(data),
+      pool_(pool),
+      reports_samples_(clock_follows_loop(options)),
+      topology_(topologies().make(options)) {
   const auto peers = static_cast<int>(options.integer("data.clients"));
   training_.resize(static_cast<std::size_t>(peers));
   if (!rules_of_algorithm(options).traits.exchanges_gradients) return;
@@ -98,6 +103,11 @@ void PooledPeers::begin(const PeerProtocol::Train& work) {
       throw;
     }
   });
+}
+
+std::int64_t PooledPeers::reported_samples(ClientId client) {
+  return peek(training_[static_cast<std::size_t>(client)].update,
+              [](const Result<PrivateUpdate>& update) { return update ? update.value().info.samples : 0; });
 }
 
 Result<PrivateUpdate> PooledPeers::outcome(ClientId client) {

@@ -29,6 +29,8 @@ class PooledPeers final : public VirtualPeers {
 
   std::int64_t examples(ClientId client) const override { return data_.examples(client); }
   void begin(const PeerProtocol::Train& work) override;
+  bool may_report_samples() const override { return reports_samples_; }
+  std::int64_t reported_samples(ClientId client) override;
   Result<PrivateUpdate> outcome(ClientId client) override;
 
   bool exchanges_gradients() const override { return !exchanges_.empty(); }
@@ -49,6 +51,7 @@ class PooledPeers final : public VirtualPeers {
   const Options& options_;
   const FederatedData& data_;
   TrainerPool& pool_;
+  const bool reports_samples_;
   std::unique_ptr<Topology> topology_;
   std::atomic<bool> broken_{false};  // a peer's training threw, so the others must not wait for it
   std::exception_ptr first_failure_;

@@ -30,6 +30,10 @@ class VirtualClients {
   // The wire bytes of the answer to this model, if they follow from it; else 0.
   virtual std::size_t answer_bytes(const Parcel& /*model*/) const { return 0; }
   virtual void begin(Work work, const Parcel& model) = 0;
+  // Whether a user's loop may tell how many samples it has trained on. These then decide its time.
+  virtual bool may_report_samples() const { return false; }
+  // Waits for such training, and returns its samples, or 0 if it tells none. outcome() still follows.
+  virtual std::int64_t reported_samples(Work /*work*/) { return 0; }
   // Waits for the update.
   virtual Result<Parcel> outcome(Work work) = 0;
   // After outcome(), if the update's length was not known: the time that the training has spent on exchanges.

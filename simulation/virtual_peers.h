@@ -23,6 +23,9 @@ class VirtualPeers {
 
   virtual std::int64_t examples(ClientId client) const = 0;
   virtual void begin(const PeerProtocol::Train& work) = 0;
+  // These two are as in VirtualClients.
+  virtual bool may_report_samples() const { return false; }
+  virtual std::int64_t reported_samples(ClientId /*client*/) { return 0; }
   // Waits for a peer's update, and returns it.
   virtual Result<PrivateUpdate> outcome(ClientId client) = 0;
 

@@ -41,7 +41,7 @@ using AnyLoop = std::function<double(torch::nn::Module&, Work&)>;
 const std::string* find_app_setting(const Options& options, const std::string& key);
 void add_module(const std::string& name, bool has_loss, const MakeNet& make);
 void register_dataset(const std::string& name, const DatasetForm& form, const MakeDataset& make);
-void register_loop(const std::string& name, const AnyLoop& loop);
+void register_loop(const std::string& name, const AnyLoop& loop, bool keeps_state);
 void add_all_reduce(const std::string& name, const Registry<Topology>::Factory& make);
 void register_sync_policy(const std::string& name, const Registry<SyncPolicy>::Factory& make);
 

@@ -12,7 +12,7 @@ namespace gossamer {
 inline std::string chosen_additions(const Options& options) {
   std::vector<std::string> chosen;
   for (const std::string key :
-       {"model.name", "data.dataset", "algorithm.name", "topology.name", "sync.mode"}) {
+       {"model.name", "data.dataset", "algorithm.name", "server.strategy", "topology.name", "sync.mode"}) {
     if (is_added(options, key)) chosen.push_back(key + " = " + options.text(key));
   }
   return joined(chosen);

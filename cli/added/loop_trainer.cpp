@@ -8,24 +8,30 @@
 
 #include "cli/added/app_settings.h"
 #include "cli/added/module_model.h"
+#include "cli/added/tensor_bytes.h"
 #include "cli/added/thread_generator.h"
 #include "cli/added/torch.h"
+#include "client/descriptions.h"
+#include "client/state/loop_state.h"
 #include "client/trainers/batches/batch_room.h"
 #include "client/trainers/trainer.h"
+#include "core/logging.h"
 #include "core/metrics/metric_reductions.h"
 #include "core/optimizers/learning_rate.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/strategy_rules.h"
 #include "core/system/launcher.h"
+#include "datasets/on_demand/passes.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {
-namespace {
 
 class LoopTrainer final : public LocalTrainer {
  public:
   LoopTrainer(const Options& options, std::unique_ptr<Model> model, detail::AnyLoop loop)
       : options_(options),
+        keeps_state_(rules_of_algorithm(options).traits.client_state),
         rates_(options),
         owned_(std::move(model)),
         model_(dynamic_cast<ModuleModel&>(*owned_)),
@@ -63,16 +69,31 @@ class LoopTrainer final : public LocalTrainer {
     model_.set_training(true);
     const ThreadGenerator generator(
         Rng(options_.integer("run.seed"), Purpose::dropout, task.stream_key(), task.round).bits64());
+    batches_ = 0;
     Work work = make_work(task, update.info.samples);
+    TensorMap state;
+    if (keeps_state_) {
+      state = from_bytes("a client's state", loop_state({*task.state, {}}));
+      work.state_ = &state;
+    }
     try {
       update.info.train_loss = loop_(model_.module(), work);
     } catch (const torch::data::WorkerException& error) {
       std::rethrow_exception(error.original_exception);
     }
     write_model_delta(global, update.values);
+    if (work.samples > 0) update.info.samples = work.samples;
+    if (keeps_state_) {
+      ClientState kept;
+      set_loop_state(kept, to_bytes(state));
+      *task.state = std::move(kept.training);
+    }
+    warn_of_ignored_steps(work);
     if (!is_private_run(options_))
       set_named_metrics(update.info.notes, to_named_metrics(work.metrics, update.info.weight));
-    if (task.client == 0 || !find_launch()) warn_of_unread_settings(options_);
+    // A strategy reads its settings later, and checks them then.
+    if ((task.client == 0 || !find_launch()) && !is_added(options_, kStrategyKey))
+      warn_of_unread_settings(options_);
     return update;
   }
 
@@ -104,6 +125,7 @@ class LoopTrainer final : public LocalTrainer {
                   examples);
       const std::scoped_lock lock(reading_);
       samples += std::ssize(rows);
+      ++batches_;
       room_.allocate(task.examples->shape(), std::ssize(rows));
       room_.gather(*task.examples, std::vector<std::int64_t>(rows.begin(), rows.end()));
       return model_.batch_of(room_.features(), room_.labels());
@@ -121,7 +143,32 @@ class LoopTrainer final : public LocalTrainer {
     work.batch_size = options_.integer("client.batch_size");
     if (work.batch_size == 0) work.batch_size = examples;
     work.epochs = options_.integer("client.local_epochs");
+    work.steps = options_.integer("client.local_steps");
+    if (work.steps == 0) work.steps = batches_in_epochs(work);
+    work.settings = from_bytes("the server's settings", task.settings);
+    work.read_labels_ = [&] { return classes_of(*task.examples); };
     return work;
+  }
+
+  static std::int64_t batches_in_epochs(const Work& work) {
+    return work.epochs * static_cast<std::int64_t>((work.examples_ + work.batch_size - 1) / work.batch_size);
+  }
+
+  static at::Tensor classes_of(const ExampleSet& examples) {
+    const ExampleShape& shape = examples.shape();
+    if (shape.has_numbers() || shape.kind == FeatureKind::tokens)
+      throw ConfigError("work.labels(): the examples have no classes");
+    std::vector<std::int64_t> labels, extents = shape.label_extents;
+    for_each_label(examples, [&](std::int64_t label) { labels.push_back(label); });
+    extents.insert(extents.begin(), examples.size());
+    return at::tensor(labels).view(extents);
+  }
+
+  void warn_of_ignored_steps(const Work& work) const {
+    static std::atomic_flag has_warned;
+    if (batches_ != work.steps && batches_ == batches_in_epochs(work) && !has_warned.test_and_set())
+      log_warning("client.local_steps = " + options_.raw("client.local_steps") +
+                  ": has no effect, since the loop trains for whole epochs; let it make work.steps steps");
   }
 
   void write_model_delta(std::span<const float> global, std::span<float> change) const {
@@ -141,6 +188,7 @@ class LoopTrainer final : public LocalTrainer {
   }
 
   Options options_;
+  bool keeps_state_;
   LearningRate rates_;
   std::unique_ptr<Model> owned_;
   ModuleModel& model_;
@@ -148,8 +196,11 @@ class LoopTrainer final : public LocalTrainer {
   std::function<bool()> called_off_;  // tells whether the current task is cancelled
   std::atomic<bool> worker_has_read_ = false;
   std::mutex reading_;
+  std::int64_t batches_ = 0;  // read in the current task
   BatchRoom room_;
 };
+
+namespace {
 
 class LoopAlgorithm final : public Algorithm {
  public:
@@ -165,10 +216,18 @@ class LoopAlgorithm final : public Algorithm {
 
 }  // namespace
 
-void detail::register_loop(const std::string& name, const AnyLoop& loop) {
+TensorMap& Work::state() const {
+  if (state_ == nullptr)
+    throw ConfigError("algorithm.name = " + options.text("algorithm.name") +
+                      ": the loop uses work.state(); pass {.keeps_state = true} to add_loop()");
+  return *state_;
+}
+
+void detail::register_loop(const std::string& name, const AnyLoop& loop, bool keeps_state) {
   const auto factory = [loop](const Options&) { return std::make_unique<LoopAlgorithm>(loop); };
-  add_method("algorithm.name", {{name, "fedavg with a loop of this executable", "", {}},
-                                Registry<Algorithm>::Factory(factory)});
+  add_method("algorithm.name", {.info = {name, "fedavg with a loop of this executable", "", {}},
+                                .make = Registry<Algorithm>::Factory(factory),
+                                .keeps_state = keeps_state});
 }
 
 }  // namespace gossamer

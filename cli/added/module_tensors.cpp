@@ -85,6 +85,21 @@ std::vector<std::string> ModuleTensors::load(const std::string& path, bool keeps
   return fill_slots(path, tensors_in_file(path), slots, head);
 }
 
+TensorMap tensors_of(const torch::nn::Module& net) {
+  TensorMap copies;
+  for (const auto& [name, tensor] : ModuleTensors(net).all) copies[name] = tensor.detach().clone();
+  return copies;
+}
+
+void load(torch::nn::Module& net, const TensorMap& tensors) {
+  for (const auto& [name, tensor] : ModuleTensors(net).all) {
+    const auto found = tensors.find(name);
+    TORCH_CHECK(found != tensors.end() && found->second.sizes() == tensor.sizes(),
+                "load(): expected a tensor ", name, " of the shape ", tensor.sizes());
+    tensor.detach().copy_(found->second.detach());
+  }
+}
+
 void load(torch::nn::Module& net, const std::string& file) {
   const ModuleTensors tensors(net);
   const std::string beside = RunFolder::described(file).string();

@@ -1,6 +1,6 @@
-// <gossamer/torch.h>: your own libtorch module, data set, loop, topology or sync mode in the program
-// (docs/library.md). Add them in main(), and then call run_program(). Adding one later, or a name twice,
-// throws std::logic_error.
+// <gossamer/torch.h>: your own libtorch module, data set, loop, strategy, topology or sync mode in the
+// program (docs/library.md). Add them in main(), and then call run_program(). Adding one later, or a name
+// twice, throws std::logic_error.
 #pragma once
 
 #include <torch/torch.h>
@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "cli/added/adapters.h"
+#include "cli/added/strategy_rules.h"
 #include "cli/program.h"
 
 namespace gossamer {
@@ -104,8 +105,8 @@ class WorkBatches : public torch::data::datasets::BatchDataset<WorkBatches, Exam
 class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Example<>> {
  public:
   using Reader = std::function<torch::data::Example<>(at::ArrayRef<std::size_t>)>;
-  Work(const Options& settings, std::size_t examples, Reader read, WorkBatches::Reader read_all = {})
-      : options(settings), examples_(examples), read_(std::move(read)), read_all_(std::move(read_all)) {}
+  Work(const Options& run_options, std::size_t examples, Reader read, WorkBatches::Reader read_all = {})
+      : options(run_options), examples_(examples), read_(std::move(read)), read_all_(std::move(read_all)) {}
 
   torch::optional<std::size_t> size() const override { return examples_; }
   // Throws if the server has cancelled the round. With a data loader's workers, backward() throws instead. Do
@@ -113,27 +114,47 @@ class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Examp
   torch::data::Example<> get_batch(at::ArrayRef<std::size_t> indices) override { return read_(indices); }
   // Returns the data set to use in place of this object if an example has several inputs or targets.
   WorkBatches batches() const { return {examples_, read_all_}; }
+  // Returns the classes of all examples, in the order of the data set. That does not count as training.
+  at::Tensor labels() const { return read_labels_(); }
+  // Returns the tensors that stay with this client from round to round; empty at first. They are never sent.
+  // Throws ConfigError unless the loop was added with keeps_state.
+  TensorMap& state() const;
 
   const Options& options;
   std::int64_t client = 0, round = 0;  // clients count from 0, rounds from 1
   double lr = 0;                       // client.lr, after its schedule
   std::size_t batch_size = 0;          // client.batch_size; all examples if that is 0
+  std::int64_t steps = 0;              // client.local_steps, or else the batches in client.local_epochs
   std::int64_t epochs = 0;             // client.local_epochs
+  TensorMap settings{};                // from the plan of the server's strategy
+  std::int64_t samples = 0;            // set by a loop that trains on more or fewer examples than it reads
   MetricValues metrics{};              // set by the loop; run.metric names them as train_NAME
 
  private:
   std::size_t examples_;
   Reader read_;
   WorkBatches::Reader read_all_;
+  std::function<at::Tensor()> read_labels_;
+  TensorMap* state_ = nullptr;
+
+  friend class LoopTrainer;
+};
+
+struct LoopTraits {
+  bool keeps_state = false;  // the loop uses Work::state(), which needs a server and synchronous rounds
 };
 
 // Adds a choice of algorithm.name: FedAvg with your own local steps. loop(Net&, Work&) trains the module of
 // add_model(), which has the global weights, and returns the mean loss. Several threads call it at once, each
 // with its own module. DP-SGD is refused with it.
 template <class Loop>
-void add_loop(const std::string& name, Loop loop) {
-  detail::register_loop(name, detail::adapt_loop(name, std::function(std::move(loop))));
+void add_loop(const std::string& name, Loop loop, LoopTraits traits = {}) {
+  detail::register_loop(name, detail::adapt_loop(name, std::function(std::move(loop))), traits.keeps_state);
 }
+
+// Adds a choice of server.strategy: the server's side of a method. It needs synchronous rounds. Private runs,
+// secure sums and trees take only the rules `update` and `after_round`.
+void add_strategy(const std::string& name, const StrategyRules& rules);
 
 // Adds a choice of topology.name: an all-reduce. The constructor takes nothing, or const Options&.
 template <std::derived_from<Topology> Method>
@@ -150,6 +171,9 @@ void add_sync_mode(const std::string& name) {
 // Copies the weights of a run's model.pt or model.safetensors, of a state_dict, or of torch::save() into the
 // module. Throws FileError if they do not fit; the module is then unchanged.
 void load(torch::nn::Module& net, const std::string& file);
+// Returns copies of a module's parameters and buffers, and copies such tensors back.
+TensorMap tensors_of(const torch::nn::Module& net);
+void load(torch::nn::Module& net, const TensorMap& tensors);
 template <class Pointer>
 requires(!std::is_base_of_v<torch::nn::Module, Pointer>) void load(const Pointer& net,
                                                                    const std::string& file) {

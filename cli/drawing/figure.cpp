@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "cli/drawing/axis_ranges.h"
 #include "cli/drawing/panels.h"
 #include "cli/drawing/plot_fields.h"
 #include "core/error.h"
@@ -47,6 +48,8 @@ Figure figure_with_column_per_title(const Figure& whole, const std::vector<RunSe
     for (const std::string& title : titles) {
       Panel& panel = figure.picture.panels.emplace_back(all);
       panel.title = title;
+      panel.x_range = x_range_of(all);
+      panel.y_range = y_range_of(all);
       std::erase_if(panel.curves, [&](const Curve& curve) { return series[curve.style].panel != title; });
       for (Curve& curve : panel.curves)
         curve.style = index_or_append(figure.picture.legend, series[curve.style].name);

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <limits>
 #include <map>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -103,7 +104,8 @@ void flatten_to_last_value(Curve& curve, double from, double to) {
 }
 
 // Returns a range with round ends for a percent axis. It cuts off the steep start of long curves, whose end
-// would look flat: below the worst final value there is room for four times its distance to 100%.
+// would look flat: the first tenth of their points, and what lies below the worst final value by more than
+// four times its distance to 100%.
 std::pair<double, double> percent_axis_range(const std::vector<Curve>& curves, double low, double high) {
   std::size_t points = 0;
   double worst_final = 100;
@@ -112,6 +114,7 @@ std::pair<double, double> percent_axis_range(const std::vector<Curve>& curves, d
     if (!curve.points.empty()) worst_final = std::min(worst_final, curve.points.back().y);
   }
   if (points >= 30) low = std::max(low, 100 - 5 * (100 - worst_final));
+  low = std::max(low, y_extent(curves, 0.1).first);
   const double span = high - low;
   const double step = span > 25 ? 10 : span > 10 ? 5 : span > 4 ? 2 : 1;
   const double bottom = std::max(0.0, std::floor(low / step) * step);
@@ -120,18 +123,7 @@ std::pair<double, double> percent_axis_range(const std::vector<Curve>& curves, d
 }
 
 void set_y_range(Panel& panel, PlotUnit unit) {
-  double low = std::numeric_limits<double>::infinity();
-  double high = -low;
-  for (const Curve& curve : panel.curves) {
-    for (const Point& point : curve.points) {
-      low = std::min(low, point.y);
-      high = std::max(high, point.y);
-    }
-    for (const Range& range : curve.band) {
-      low = std::min(low, range.low);
-      high = std::max(high, range.high);
-    }
-  }
+  const auto [low, high] = y_extent(panel.curves);
   if (low > high) return;  // no points
   if (unit == PlotUnit::percent) {
     panel.y_range = percent_axis_range(panel.curves, low, high);
@@ -146,12 +138,32 @@ void set_y_range(Panel& panel, PlotUnit unit) {
   } else if (low > 0 && high / low >= 50) {
     panel.y_log = true;
   } else if (low >= 0) {
-    // The axis of counts, bytes and losses begins at zero.
-    panel.y_range = {0, high > 0 ? 1.05 * high : 1};
+    // Begin at zero, unless that would leave much of the panel empty.
+    const double bottom =
+        low > 0.2 * high && high > 1.001 * low ? std::max(0.0, low - 0.05 * (high - low)) : 0;
+    panel.y_range = {bottom, high > 0 ? high + 0.05 * (high - bottom) : 1};
   }
 }
 
 }  // namespace
+
+std::pair<double, double> y_extent(const std::vector<Curve>& curves, double share) {
+  double low = std::numeric_limits<double>::infinity();
+  double high = -low;
+  for (const Curve& curve : curves) {
+    const auto later =
+        std::views::drop(static_cast<std::ptrdiff_t>(share * static_cast<double>(curve.points.size())));
+    for (const Point& point : curve.points | later) {
+      low = std::min(low, point.y);
+      high = std::max(high, point.y);
+    }
+    for (const Range& range : curve.band | later) {
+      low = std::min(low, range.low);
+      high = std::max(high, range.high);
+    }
+  }
+  return {low, high};
+}
 
 void append_mean_point(Curve& curve, double x, const std::vector<double>& values) {
   const auto count = static_cast<double>(values.size());

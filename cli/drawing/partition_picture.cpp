@@ -42,7 +42,7 @@ struct AxisTicks {
   double width = 0;  // the longest label's, in pixels
 };
 
-AxisTicks ticks_of_names(const std::vector<std::string>& names, bool png) {
+AxisTicks ticks_of_names(const std::vector<std::string>& names, ImageFormat format) {
   const std::size_t step = names.size() <= kMostNamed ? 1
                            : names.size() <= 60       ? 5
                            : names.size() <= 120      ? 10
@@ -54,7 +54,7 @@ AxisTicks ticks_of_names(const std::vector<std::string>& names, bool png) {
     std::string label;
     for (const char c : shortened_label(names[i], 18)) label.append(c == '%' ? 2 : 1, c);
     longest = std::max(longest, label_width(label));
-    ticks.push_back(gnuplot_text(label, png) + ' ' + std::to_string(i));
+    ticks.push_back(gnuplot_text(label, format) + ' ' + std::to_string(i));
   }
   return {'(' + joined(ticks) + ')', kLabelLetter * static_cast<double>(longest)};
 }
@@ -110,7 +110,7 @@ std::string cells_script(const ShareCells& cells, bool has_counts) {
 }  // namespace
 
 std::string partition_picture(std::vector<ClientShare> clients, const std::vector<std::string>& class_names,
-                              bool png) {
+                              ImageFormat format) {
   const ShownClients shown = shown_clients(std::move(clients));
   const std::size_t columns = shown.clients.size(),
                     together = 1 + (std::max<std::size_t>(class_names.size(), 1) - 1) / kMostRows;
@@ -119,7 +119,7 @@ std::string partition_picture(std::vector<ClientShare> clients, const std::vecto
   for (const ClientShare& client : shown.clients) column_names.push_back(client.name);
   for (std::size_t i = 0; i < class_names.size(); i += together) row_names.push_back(class_names[i]);
 
-  const AxisTicks across = ticks_of_names(column_names, png), down = ticks_of_names(row_names, png);
+  const AxisTicks across = ticks_of_names(column_names, format), down = ticks_of_names(row_names, format);
   const double left = std::max(92.0, 50 + down.width), right = kPictureWidth - 110;
   const bool turns = across.width * static_cast<double>(columns <= kMostNamed ? columns : 12) > right - left;
   const double cells_top = kSizesBottom + 16;
@@ -137,7 +137,7 @@ std::string partition_picture(std::vector<ClientShare> clients, const std::vecto
       std::format("set xtics {} {}\nset label 3 '{}' at graph 0.5, screen {} center\n", across.list,
                   turns ? "rotate by 90 right" : "", shown.axis, 16 / height);
   std::string script =
-      gnuplot_preamble(kPictureWidth, height, png) +
+      gnuplot_preamble(kPictureWidth, height, format) +
       std::format("set lmargin at screen {}\nset rmargin at screen {}\nset xrange [-0.5:{}-0.5]\n",
                   left / kPictureWidth, right / kPictureWidth, columns);
   if (row_names.empty()) {

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "cli/picture.h"
+
 namespace gossamer {
 
 // The training examples of one client.
@@ -14,9 +16,9 @@ struct ClientShare {
   std::map<std::int64_t, std::int64_t> classes{};  // examples per class that it has
 };
 
-// Returns an SVG or PNG of the clients' sizes and, unless `class_names` is empty, their mixes of classes.
+// Returns an image of the clients' sizes and, unless `class_names` is empty, their mixes of classes.
 // Throws RunError if gnuplot is missing or fails.
 std::string partition_picture(std::vector<ClientShare> clients, const std::vector<std::string>& class_names,
-                              bool png);
+                              ImageFormat format);
 
 }  // namespace gossamer

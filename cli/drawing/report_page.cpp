@@ -50,8 +50,11 @@ std::string table_html(const ReportTable& table) {
   std::string rows;
   for (const std::vector<std::string>& row : table.rows) rows += row_html(row, "td");
   const std::string content = html_element("thead", row_html(table.head, "th")) + html_element("tbody", rows);
+  std::string notes;
+  for (const std::string& note : table.notes) notes += text_element("li", note);
   return text_element("h3", table.title) +
-         html_element("div", html_element("table", content), R"( class="scrolls" tabindex="0")") + '\n';
+         html_element("div", html_element("table", content), R"( class="scrolls" tabindex="0")") +
+         (notes.empty() ? "" : html_element("ul", notes)) + '\n';
 }
 
 std::string verdict_badge(VerdictRow::Tone tone, const std::string& text) {

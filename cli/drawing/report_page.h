@@ -24,6 +24,7 @@ struct ReportTable {
   std::string title;
   std::vector<std::string> head;
   std::vector<std::vector<std::string>> rows;
+  std::vector<std::string> notes{};  // sentences under the table
 };
 
 // A section of the report, shown in the order of its fields. Empty fields are left out.

@@ -110,6 +110,9 @@ void check_configurations(const Plan& plan, RunStore& store, const std::function
       with_cell_in_errors(plan, sweep, cell, store, [&] {
         if (!finished_runs(cell, store).empty()) return;
         checker.check(cell.keys);
+        if (!cell.by_seed.empty()) {
+          for (const Keys& run : runs_per_seed(cell, 0)) checker.check(run);
+        }
         if (!cell.search) return;
         for (const Keys& trial : cell.search->trials) checker.check(trial);
       });

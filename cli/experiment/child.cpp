@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 
 #include "cli/experiment/words.h"
@@ -22,14 +23,29 @@ std::filesystem::path program_path() {
   return path;
 }
 
-ChildProcess::ChildProcess(std::vector<std::string> arguments, std::filesystem::path log)
+std::vector<std::string> command_of(const std::string& name,
+                                    const std::map<std::string, std::string>& settings) {
+  std::vector<std::string> command{program_path().string(), name, "-q"};
+  for (const auto& [key, value] : settings)
+    command.push_back(std::string("--").append(key).append("=").append(value));
+  return command;
+}
+
+ChildProcess::ChildProcess(std::vector<std::string> command, std::filesystem::path log)
     : log_(std::move(log)) {
-  arguments.insert(arguments.begin(), program_path().string());
   std::vector<char*> words;
-  words.reserve(arguments.size() + 1);
-  for (std::string& argument : arguments) words.push_back(argument.data());
+  words.reserve(command.size() + 1);
+  for (std::string& word : command) words.push_back(word.data());
   words.push_back(nullptr);
-  const Descriptor output(::open(log_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666));
+  // Runs share the cores, so a script's own process gets one thread.
+  std::string folder =
+      std::string(kRunVariable) + '=' + std::filesystem::absolute(log_).parent_path().string();
+  std::string threads = "OMP_NUM_THREADS=1";
+  std::vector<char*> variables{folder.data()};
+  for (char** variable = environ; *variable != nullptr; ++variable) variables.push_back(*variable);
+  if (std::getenv("OMP_NUM_THREADS") == nullptr) variables.push_back(threads.data());
+  variables.push_back(nullptr);
+  const Descriptor output(::open(log_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666));
   if (output.get() < 0) throw RunError("cannot write " + log_.string() + ": " + std::strerror(errno));
   const pid_t parent = ::getpid();
   process_ = ::fork();
@@ -43,7 +59,7 @@ ChildProcess::ChildProcess(std::vector<std::string> arguments, std::filesystem::
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
   if (::getppid() == parent && ::dup2(output.get(), STDOUT_FILENO) >= 0 &&
       ::dup2(output.get(), STDERR_FILENO) >= 0)
-    ::execv(words.front(), words.data());
+    ::execvpe(words.front(), words.data(), variables.data());
   ::_exit(127);
 }
 

@@ -3,17 +3,21 @@
 #include <sys/types.h>
 
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 namespace gossamer::experiment {
 
-// A child process that runs this program, and does not outlive its parent.
+// The environment variable by which a run knows that it is an experiment's. It names the run's log folder.
+inline constexpr const char* kRunVariable = "GOSSAMER_EXPERIMENT_RUN";
+
+// A child process that makes a run, and does not outlive its parent.
 class ChildProcess {
  public:
-  // Starts the child, whose output goes into `log`. Throws RunError.
-  ChildProcess(std::vector<std::string> arguments, std::filesystem::path log);
+  // Starts the command without a shell, and appends its output to `log`. Throws RunError.
+  ChildProcess(std::vector<std::string> command, std::filesystem::path log);
   // Stops the child and waits for it.
   ~ChildProcess();
   ChildProcess(const ChildProcess&) = delete;
@@ -32,6 +36,10 @@ class ChildProcess {
   bool is_stopping_ = false;
   std::optional<int> exit_code_;
 };
+
+// Returns a quiet command of this program with these settings.
+std::vector<std::string> command_of(const std::string& name,
+                                    const std::map<std::string, std::string>& settings);
 
 // Returns the path of the running executable. Throws RunError.
 std::filesystem::path program_path();

@@ -9,9 +9,11 @@
 #include "cli/commands.h"
 #include "cli/experiment/catalogue.h"
 #include "cli/experiment/checks.h"
+#include "cli/experiment/common_settings.h"
 #include "cli/experiment/directions.h"
 #include "cli/experiment/output.h"
 #include "cli/experiment/scheduler.h"
+#include "cli/experiment/scripts.h"
 #include "cli/experiment/tables.h"
 #include "cli/experiment/words.h"
 #include "cli/stop_signal.h"
@@ -57,13 +59,16 @@ RunStore store_from_flags(const CommandLine& line) {
 }
 
 // Returns the invocation's plan. Checks the whole file, also the parts that the flags leave out.
-Plan checked_plan(const Invocation& invocation, RunStore& store) {
+Plan checked_plan(const Invocation& invocation, RunStore& store, int verbosity) {
   const Options defaults = store.options_of({});
   const Experiment experiment = read_experiment(invocation.file, defaults.schema());
   check_plan(make_plan(experiment, {}, defaults));
   Plan plan = make_plan(experiment, invocation.request, defaults);
   check_plan(plan);
   project_data_by_pca(plan, store);
+  set_up_logging(-2);
+  choose_common_settings(plan, store);
+  set_up_logging(verbosity);
   return plan;
 }
 
@@ -99,7 +104,7 @@ WorkerSettings workers_from_flags(const CommandLine& line, bool reports) {
 }
 
 int list_experiments(const CommandLine& line) {
-  refuse_flags(line, {"seeds", "quick", "only", "set", "runs", "jobs", "plan", "out"}, "list");
+  refuse_flags(line, {"seeds", "quick", "only", "set", "runs", "jobs", "script", "plan", "out"}, "list");
   if (line.positional.size() > 1)
     throw ConfigError("gossamer experiment list: unexpected word " + line.positional[1]);
   const Options defaults(full_schema());
@@ -150,7 +155,11 @@ int run_experiment(const CommandLine& line, bool reports) {
   const WorkerSettings workers = workers_from_flags(line, reports);
   RunStore store = store_from_flags(line);
   StopSignal stop;  // must be made before libtorch starts threads
-  const Plan plan = checked_plan({find_experiment(line.positional[1]), request_from_flags(line)}, store);
+  const Plan plan =
+      checked_plan({find_experiment(line.positional[1]), request_from_flags(line)}, store, line.verbosity);
+  const auto scripts = line.all_extra.find("script");
+  check_scripts_are_allowed(plan,
+                            scripts != line.all_extra.end() ? scripts->second : std::vector<std::string>());
   check_without_warnings(line, plan, store, stop);
   if (reports) warn_of_unexpected_test_size(plan, store);
   if (line.extra.contains("plan") && !stop.requested()) {
@@ -199,13 +208,13 @@ std::vector<Invocation> invocations_to_report(const CommandLine& line, const Run
 }
 
 int report_experiments(const CommandLine& line) {
-  refuse_flags(line, {"jobs", "plan"}, "report");
+  refuse_flags(line, {"jobs", "script", "plan"}, "report");
   const std::filesystem::path out = flag_value(line, "out");
   if (out.empty()) throw ConfigError("gossamer experiment report: --out DIR is missing");
   RunStore store = store_from_flags(line);
   ReportPage report{"Experiments", {}};
   for (const Invocation& invocation : invocations_to_report(line, store)) {
-    const Plan plan = checked_plan(invocation, store);
+    const Plan plan = checked_plan(invocation, store, line.verbosity);
     const Backlog backlog = backlog_of(plan, store);
     const std::string name = plan.experiment.name();
     if (backlog.finished.empty()) {

@@ -123,9 +123,9 @@ void check_all_setting_names(Experiment& experiment, const OptionSchema& schema)
     }
   }
   experiment.variables = {
-      "title",        "text",      "label",    "seeds",      "measures",         "columns",
-      "search_by",    "search_at", "held_out", "directions", "directions_noise", "download",
-      "test_examples"};
+      "title",         "text",      "label",    "seeds",      "measures",         "columns",
+      "search_by",     "search_at", "held_out", "directions", "directions_noise", "download",
+      "test_examples", "script"};
   experiment.variables.insert(experiment.variables.end(), experiment.in_braces.begin(),
                               experiment.in_braces.end());
   for (const Section& choice : experiment.choices) {
@@ -175,7 +175,8 @@ Experiment parse_experiment(std::string_view text, const std::filesystem::path& 
   for (const IniEntry& entry : parse_ini(text, file.string())) add_entry(experiment, entry, schema);
   check_all_setting_names(experiment, schema);
   for (const Section& picture : experiment.pictures)
-    check_section_entries(picture, {"title", "of", "x", "y", "log", "panels"}, {"of"});
+    check_section_entries(picture, {"title", "of", "show", "x", "y", "x_range", "y_range", "log", "panels"},
+                          {"of"});
   for (const Section& claim : experiment.claims)
     check_section_entries(claim, {"text", "paper", "measure", "expect", "tolerance", "known_to_fail"},
                           {"expect"});

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "cli/experiment/catalogue.h"
+#include "cli/experiment/notes.h"
 #include "cli/experiment/pictures.h"
+#include "cli/experiment/scripts.h"
 #include "cli/experiment/tables.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -14,13 +16,12 @@
 namespace gossamer::experiment {
 namespace {
 
-std::vector<ReportTable> result_tables(const Plan& plan, RunStore& store) {
-  std::vector<ReportTable> tables;
-  for (const Sweep& sweep : plan.sweeps) {
-    tables.push_back(sweep_table(sweep, store));
-    if (ReportTable chosen = search_table(sweep, store); !chosen.rows.empty())
-      tables.push_back(std::move(chosen));
-  }
+// Returns a sweep's table with its notes, then that of its searches if it has any.
+std::vector<ReportTable> tables_of(const Plan& plan, const Sweep& sweep, RunStore& store) {
+  std::vector<ReportTable> tables{sweep_table(sweep, store)};
+  tables.front().notes = notes_on(plan, sweep, store);
+  if (ReportTable chosen = search_table(sweep, store); !chosen.rows.empty())
+    tables.push_back(std::move(chosen));
   return tables;
 }
 
@@ -47,12 +48,14 @@ void add_pictures(const Plan& plan, RunStore& store, const std::filesystem::path
   for (const Section& picture : plan.experiment.pictures) {
     const std::string stem = (folder / picture.name).string();
     try {
+      const std::vector<std::string> files{stem + ".svg", stem + ".png", stem + ".pdf"};
+      if (draw_partition(plan, picture, store, files)) continue;
       auto figure = figure_of(plan, picture, store);
       if (!figure) continue;
       const Picture& drawn = section.figures.emplace_back(std::move(*figure)).picture;
       if (!std::ranges::contains(plan.experiment.sweeps, picture.name, &Section::name))
         write_atomically(stem + ".csv", as_csv(points_table(drawn)));
-      for (const char* ending : {".svg", ".png"}) draw(drawn, stem + ending);
+      for (const std::string& file : files) draw(drawn, file);
     } catch (const Error& error) {
       log_warning(stem + ".svg was not drawn: " + error.what());
     }
@@ -84,7 +87,9 @@ std::string command_for_plan(const Plan& plan) {
         return std::filesystem::equivalent(file, plan.experiment.file, ignored);
       });
   const std::string name = is_included ? plan.experiment.name() : plan.experiment.file.filename().string();
-  return "gossamer experiment run " + name + (request.quick ? " --quick" : "") +
+  std::string scripts;
+  for (const std::string& script : scripts_of(plan)) scripts += " --script " + script;
+  return "gossamer experiment run " + name + scripts + (request.quick ? " --quick" : "") +
          (request.seeds.empty() ? "" : " --seeds " + request.seeds) +
          (request.only.empty() ? "" : " --only " + request.only) +
          (request.set.empty() ? "" : " --set \"" + request.set + "\"");
@@ -92,8 +97,10 @@ std::string command_for_plan(const Plan& plan) {
 
 std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts, RunStore& store) {
   std::vector<std::string> blocks;
-  for (const ReportTable& table : result_tables(plan, store))
-    blocks.push_back(printable(table.title) + '\n' + as_terminal_text(table));
+  for (const Sweep& sweep : plan.sweeps) {
+    for (const ReportTable& table : tables_of(plan, sweep, store))
+      blocks.push_back(printable(table.title) + '\n' + as_terminal_text(table));
+  }
   std::map<Verdict::Kind, int> counts;
   for (const Verdict& verdict : verdicts) ++counts[verdict.kind];
   std::vector<std::string> words;
@@ -111,12 +118,19 @@ ReportSection write_results(const Plan& plan, RunStore& store, const std::filesy
                         joined({base.text("text"), "Command: " + command_for_plan(plan)}, " ")};
   const std::vector<Verdict> verdicts = judge_claims(plan, store);
   for (const Verdict& verdict : verdicts) section.verdicts.push_back(verdict_row(verdict));
-  section.tables = result_tables(plan, store);
   add_pictures(plan, store, folder, section);
   std::string all = "Command: " + escape_markdown(command_for_plan(plan)) + "\n";
   for (const Sweep& sweep : plan.sweeps) {
-    const std::string table = titled_markdown(sweep_table(sweep, store));
+    const std::vector<ReportTable> tables = tables_of(plan, sweep, store);
+    section.tables.append_range(tables);
+    std::string table = titled_markdown(tables.front());
+    write_atomically(folder / (sweep.name + ".tex"), as_latex(tables.front()));
+    if (tables.size() > 1) {
+      table += "\n" + titled_markdown(tables.back());
+      write_atomically(folder / (sweep.name + "-tuned.tex"), as_latex(tables.back()));
+    }
     write_atomically(folder / (sweep.name + ".md"), table);
+    write_atomically(folder / (sweep.name + "-means.csv"), as_csv(mean_table(sweep, store)));
     write_atomically(folder / (sweep.name + ".csv"), as_csv(run_table(sweep, store)));
     all += "\n" + table;
   }

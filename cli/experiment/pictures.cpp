@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cli/commands.h"
+#include "cli/drawing/axis_ranges.h"
 #include "cli/experiment/results.h"
 #include "cli/experiment/selection.h"
 #include "cli/experiment/words.h"
@@ -17,6 +19,7 @@ struct PictureSpec {
   Axes axes{};
   std::optional<Measure> measure{};
   std::string panels{};  // the axis with a panel per value, or empty
+  AxisRanges x_ranges{}, y_ranges{};
 };
 
 // Returns a setting's place without its value, such as "file:12: x". check_axes() adds the value.
@@ -34,6 +37,18 @@ PictureSpec picture_spec_of(const Plan& plan, const Section& picture) {
     if (log->value != "true" && log->value != "false") log->refuse("expected true or false");
     drawing.axes.log_x = log->value == "true";
   }
+  if (const Setting* show = picture.find("show"); show != nullptr && show->value != "partition")
+    show->refuse("expected partition");
+  const auto ranges = [&](const std::string& axis) {
+    const Setting* given = picture.find(axis + "_range");
+    return given == nullptr ? AxisRanges()
+                            : parse_axis_ranges(given->place, given->value,
+                                                split_and_trim(picture.text(axis), ",").size());
+  };
+  drawing.x_ranges = ranges("x");
+  drawing.y_ranges = ranges("y");
+  if (drawing.x_ranges.ends.size() > 1 && picture.find("panels") != nullptr)
+    picture.find("x_range")->refuse("expected one range with panels");
   const Sweep* sweep = drawing.selection.sweep;
   if (sweep == nullptr) return drawing;
   if (const auto x = split_and_trim(picture.text("x")); !x.empty()) drawing.axes.x = x;
@@ -123,8 +138,24 @@ void check_picture(const Plan& plan, const Section& picture) { picture_spec_of(p
 std::optional<Figure> figure_of(const Plan& plan, const Section& picture, RunStore& store) {
   const PictureSpec drawing = picture_spec_of(plan, picture);
   const std::string title = picture.find("title") != nullptr ? picture.text("title") : picture.name;
-  return drawing.measure ? sweep_axis_figure(plan, drawing, *drawing.measure, title, store)
-                         : curves_figure(plan, drawing, title, store);
+  auto figure = drawing.measure ? sweep_axis_figure(plan, drawing, *drawing.measure, title, store)
+                                : curves_figure(plan, drawing, title, store);
+  if (figure) set_axis_ranges(figure->picture, drawing.x_ranges, drawing.y_ranges);
+  return figure;
+}
+
+bool draw_partition(const Plan& plan, const Section& picture, const RunStore& store,
+                    const std::vector<std::string>& files) {
+  if (picture.find("show") == nullptr) return false;
+  const std::vector<CellGroup> groups = picture_spec_of(plan, picture).selection.groups;
+  if (groups.empty()) return true;
+  partition_command({.command = "partition",
+                     .options = store.options_of(groups.front().cells.front()->keys),
+                     .verbosity = -1,
+                     .extra = {{"out", files.front()}},
+                     .positional = {},
+                     .all_extra = {{"out", files}}});
+  return true;
 }
 
 void check_field(const Measure& measure, const std::string& place) {

@@ -252,31 +252,47 @@ class SweepPlanner {
                      expected_one_of(value, known));
   }
 
-  // Returns a cell's settings. `searched` gets the line of the setting that is searched, if there is one.
-  Keys run_settings_in_scope(CellScope& scope, const Setting*& searched) {
+  // Returns a cell's settings, with the first value of each that is searched.
+  Keys run_settings_in_scope(CellScope& scope) {
     Keys keys{{"run.seed", "1"}};
     for (const auto& [name, setting] : scope.settings()) {
       if (!setting.is_run_setting()) check_choice_has_section(scope, setting);
     }
     for (const auto& [name, setting] : scope.settings()) {
       if (!setting.is_run_setting()) continue;
-      const std::vector<std::string> values = setting.kind == Setting::Kind::search
-                                                  ? scope.list(name)
-                                                  : std::vector<std::string>{scope.text(name)};
-      keys[name] = canonical_value(setting, values.front());
-      if (values.size() == 1) continue;
-      if (searched != nullptr)
-        setting.refuse("only one setting can be searched; the other is " + searched->name);
-      searched = &setting;
+      const bool is_searched = setting.kind == Setting::Kind::search;
+      keys[name] = canonical_value(setting, is_searched ? scope.list(name).front() : scope.text(name));
     }
+    if (scope.find(kScriptKey) != nullptr && !scope.text(kScriptKey).empty())
+      keys[kScriptKey] = scope.text(kScriptKey);
     return keys;
+  }
+
+  // Appends the variable `seed` if the file uses it without setting it, and returns whether it has.
+  bool add_seed_variable(std::vector<Setting>& settings) const {
+    if (!std::ranges::contains(experiment_.in_braces, "seed")) return false;
+    CellScope scope(experiment_, settings);
+    if (scope.find("seed") != nullptr) return false;
+    settings.push_back({"seed", scope.find("run.seed") != nullptr ? scope.text("run.seed") : "1"});
+    return true;
+  }
+
+  // `settings` end with the variable `seed`.
+  void add_settings_by_seed(Cell& cell, std::vector<Setting> settings) {
+    for (std::int64_t seed = 0; seed < cell.seeds; ++seed) {
+      settings.back().value = std::to_string(std::stoll(cell.keys.at("run.seed")) + seed);
+      CellScope scope(experiment_, settings);
+      Keys& own = cell.by_seed.emplace_back(run_settings_in_scope(scope));
+      std::erase_if(own, [&](const auto& entry) { return std::ranges::contains(cell.keys, entry); });
+      if (cell.directions && !own.empty()) scope.find("directions")->refuse("not possible with {seed}");
+    }
   }
 
   void complete_cell(Cell& cell, const Measure& first_measure) {
     std::vector<Setting> settings = cell_settings(cell);
+    const bool uses_seed = add_seed_variable(settings);
     CellScope scope(experiment_, settings);
-    const Setting* searched = nullptr;
-    cell.keys = run_settings_in_scope(scope, searched);
+    cell.keys = run_settings_in_scope(scope);
     if (const Setting* seeds = scope.find("seeds")) cell.seeds = seed_count(*seeds, scope.text("seeds"));
     if (seeds_) cell.seeds = section_.find("seeds") != nullptr ? std::min(cell.seeds, *seeds_) : *seeds_;
     if (std::stoll(cell.keys.at("run.seed")) > std::numeric_limits<std::int64_t>::max() - kMostSeeds)
@@ -284,10 +300,20 @@ class SweepPlanner {
     cell.directions = read_pca_directions(scope);
     if (scope.find("download") != nullptr) cell.download = scope.text("download");
     if (scope.find("test_examples") != nullptr) cell.test_examples = scope.text("test_examples");
-    if (searched == nullptr) return;
+    if (uses_seed) add_settings_by_seed(cell, settings);
+    cell.search = search_in_scope(scope, std::move(settings), first_measure);
+  }
 
+  // `settings` are those that made `scope`.
+  std::optional<SettingSearch> search_in_scope(CellScope& scope, std::vector<Setting> settings,
+                                               const Measure& first_measure) {
+    std::vector<std::string> keys;
+    for (const auto& [name, setting] : scope.settings()) {
+      if (setting.kind == Setting::Kind::search && scope.list(name).size() > 1) keys.push_back(name);
+    }
+    if (keys.empty()) return std::nullopt;
     const Setting* by = scope.find("search_by");
-    SettingSearch search{searched->name,
+    SettingSearch search{keys,
                          by == nullptr ? first_measure : parse_measure_setting(*by, scope.text("search_by"))};
     if (const Setting* at = scope.find("search_at")) {
       for (const std::string& pair : split_and_trim(scope.text("search_at"), ",")) {
@@ -298,19 +324,25 @@ class SweepPlanner {
       }
     }
     CellScope trial_scope(experiment_, settings);
-    const Setting* ignored = nullptr;
-    Keys trial = run_settings_in_scope(trial_scope, ignored);
-    Setting share{kHeldOutKey, kHeldOutShare, Setting::Kind::plain, searched->place};
+    Keys& first = search.trials.emplace_back(run_settings_in_scope(trial_scope));
+    Setting share{kHeldOutKey, kHeldOutShare, Setting::Kind::plain, scope.find(keys.front())->place};
     if (const Setting* given = scope.find("held_out"))
       share = {kHeldOutKey, scope.text("held_out"), Setting::Kind::plain, given->place};
-    trial[kHeldOutKey] = canonical_value(share, share.value);
+    first[kHeldOutKey] = canonical_value(share, share.value);
     if (parse_number_or_percent(share.value) == 0.0)
       share.refuse("a search needs held-out training examples; expected above 0");
-    for (const std::string& value : scope.list(search.key)) {
-      trial[search.key] = canonical_value(*searched, value);
-      search.trials.push_back(trial);
+    for (const std::string& key : keys) {
+      const std::vector<std::string> values = scope.list(key);
+      if (search.trials.size() * values.size() > kMostCells)
+        scope.find(key)->refuse("a search may have " + std::to_string(kMostCells) + " combinations");
+      for (Keys& trial : std::exchange(search.trials, {})) {
+        for (const std::string& value : values) {
+          trial[key] = canonical_value(*scope.find(key), value);
+          search.trials.push_back(trial);
+        }
+      }
     }
-    cell.search = std::move(search);
+    return search;
   }
 
   const Experiment& experiment_;
@@ -392,13 +424,14 @@ std::string cell_name(const Sweep& sweep, const Cell& cell) {
 }
 
 std::vector<Keys> runs_per_seed(const Cell& cell, std::size_t trial) {
-  Keys keys = cell.keys;
-  if (cell.search) keys[cell.search->key] = cell.search->trials.at(trial).at(cell.search->key);
-  const std::int64_t first = std::stoll(keys.at("run.seed"));
-  std::vector<Keys> runs;
-  for (std::int64_t seed = first; seed < first + cell.seeds; ++seed) {
-    keys["run.seed"] = std::to_string(seed);
-    runs.push_back(keys);
+  std::vector<Keys> runs = cell.by_seed;
+  runs.resize(static_cast<std::size_t>(cell.seeds));
+  std::int64_t seed = std::stoll(cell.keys.at("run.seed"));
+  for (Keys& run : runs) {
+    run.insert(cell.keys.begin(), cell.keys.end());
+    run["run.seed"] = std::to_string(seed++);
+    if (!cell.search) continue;
+    for (const std::string& key : cell.search->keys) run[key] = cell.search->trials.at(trial).at(key);
   }
   return runs;
 }

@@ -14,6 +14,8 @@ namespace gossamer::experiment {
 
 // The settings that a run is given, each value in its canonical form.
 using Keys = std::map<std::string, std::string>;
+// The one key that is no setting: the Python script that makes the run in place of the CLI.
+inline constexpr const char* kScriptKey = "script";
 
 // The flags that change an experiment.
 struct PlanOverrides {
@@ -32,9 +34,9 @@ struct Coordinate {
   std::string label;
 };
 
-// A search for the best value of one setting: a trial run per value, on held-out training examples.
+// A search for the best values of settings: a trial run per combination, on held-out training examples.
 struct SettingSearch {
-  std::string key;
+  std::vector<std::string> keys;
   Measure by;
   std::vector<Keys> trials{};
 };
@@ -48,7 +50,8 @@ struct PcaFlags {
 // One configuration of a sweep, run once per seed.
 struct Cell {
   std::vector<Coordinate> coordinates{};
-  Keys keys{};  // the settings, with the first seed and a search's first value
+  Keys keys{};                  // the settings, with the first seed and a search's first values
+  std::vector<Keys> by_seed{};  // with {seed}: per seed, the settings that differ from `keys`
   std::optional<SettingSearch> search{};
   std::int64_t seeds = 1;
   std::optional<PcaFlags> directions{};
@@ -65,6 +68,7 @@ struct Sweep {
   std::vector<Measure> measures{};
   std::string columns{};      // the axis whose values are the columns of the sweep's table, or empty
   std::vector<Cell> cells{};  // never empty; the last axis changes fastest
+  Keys common{};              // what choose_common_settings() has given to cells
 };
 
 struct Plan {

@@ -83,7 +83,7 @@ std::optional<std::size_t> winning_trial(const Cell& cell, RunStore& store) {
     if (!store.outcome_of(trial)) return std::nullopt;
     const double value = store.value_of(trial, search.by);
     if (std::isnan(value))
-      throw ConfigError("search." + search.key + ": " + store.folder_of(trial).string() +
+      throw ConfigError("search." + search.keys.front() + ": " + store.folder_of(trial).string() +
                         " has not recorded " + search.by.field + "; expected another measure as search_by");
     scores.emplace_back(search.by.lower_is_better() ? -value : value,
                         std::isinf(value) ? std::fmax(0, store.value_of(trial, accuracy)) : 0);

@@ -10,8 +10,10 @@
 
 #include "cli/experiment/child.h"
 #include "cli/experiment/results.h"
+#include "cli/experiment/scripts.h"
 #include "core/error.h"
 #include "core/system/folder_lock.h"
+#include "core/text/text.h"
 
 namespace gossamer::experiment {
 namespace {
@@ -24,9 +26,9 @@ constexpr std::chrono::seconds kTimeToStop{2};
 constexpr std::int64_t kCheckpoints = 10;  // per run
 
 struct RunningJob {
-  RunningJob(Job started, std::shared_ptr<const Descriptor> held, std::vector<std::string> arguments,
+  RunningJob(Job started, std::shared_ptr<const Descriptor> held, std::vector<std::string> command,
              std::filesystem::path log)
-      : job(std::move(started)), lock(std::move(held)), child(std::move(arguments), std::move(log)) {}
+      : job(std::move(started)), lock(std::move(held)), child(std::move(command), std::move(log)) {}
 
   Job job;
   std::shared_ptr<const Descriptor> lock;
@@ -70,34 +72,41 @@ class Scheduler {
                             [&](const RunningJob& one) { return store_.folder_of(one.job.keys) == folder; }))
       return;
     // Claim the run against other processes by locking its log folder. The run itself locks the run folder.
-    const std::filesystem::path claim = store_.root() / "logs" / folder.filename();
+    const std::filesystem::path claim = store_.log_folder_of(job.keys);
     make_folder(claim);
     auto lock = lock_folder(claim, std::chrono::milliseconds(0));
     if (!lock || store_.outcome_of(job.keys)) return;
-    Keys keys = job.keys;
+    Keys placement{{"run.out", std::filesystem::absolute(folder).string()},
+                   {store_.must_start_over(job.keys) ? "run.overwrite" : "run.resume", "true"}};
     const auto at_once = static_cast<int>(std::min(missing, static_cast<std::size_t>(workers_.jobs)));
-    keys.emplace("run.threads", std::to_string(std::max(1, workers_.cores / at_once)));
-    if (const auto rounds = keys.find("run.rounds"); rounds != keys.end())
-      keys.emplace("server.checkpoint_every",
-                   std::to_string(std::max<std::int64_t>(1, std::stoll(rounds->second) / kCheckpoints)));
-    keys["run.out"] = folder.string();
-    keys[store_.must_start_over(job.keys) ? "run.overwrite" : "run.resume"] = "true";
-    std::vector<std::string> arguments{"simulate", "-q"};
-    for (const auto& [key, value] : keys)
-      arguments.push_back(std::string("--").append(key).append("=").append(value));
-    running_.emplace_back(job, std::move(lock), std::move(arguments), claim / "output.txt");
+    placement["run.threads"] = std::to_string(std::max(1, workers_.cores / at_once));
+    if (const auto rounds = job.keys.find("run.rounds"); rounds != job.keys.end())
+      placement["server.checkpoint_every"] =
+          std::to_string(std::max<std::int64_t>(1, std::stoll(rounds->second) / kCheckpoints));
+    std::erase_if(placement, [&](const auto& entry) { return job.keys.contains(entry.first); });
+    Keys all = job.keys;
+    all.insert(placement.begin(), placement.end());
+    running_.emplace_back(job, std::move(lock),
+                          job.keys.contains(kScriptKey)
+                              ? prepare_script(job.keys, placement, *job.sweep, store_)
+                              : command_of("simulate", all),
+                          claim / kOutputFile);
   }
 
   void throw_if_run_failed(RunningJob& ended) {
     if (store_.outcome_of(ended.job.keys)) return;
     clear_progress_line();
     const int code = ended.child.exit_code().value_or(0);
-    const std::string reason = code == 0 || code > 128
-                                   ? "a signal has ended this run; the same command resumes it"
-                               : code == 127 ? "cannot start " + program_path().string()
-                                             : ended.child.last_output_line();
-    const std::string message =
-        ended.job.name + " in " + store_.folder_of(ended.job.keys).string() + ": " + reason;
+    const bool is_script = ended.job.keys.contains(kScriptKey);
+    std::string reason = ended.child.last_output_line();
+    if (code == 0 || code > 128) reason = "a signal has ended this run; the same command resumes it";
+    if (code == 127) reason = "cannot start " + (is_script ? "python3" : program_path().string());
+    if (code == 0 && is_script && !store_.has_current_sources(ended.job.keys))
+      reason = "the script has not called gossamer.simulate(), or has changed meanwhile";
+    // A script's traceback is in its log.
+    const std::filesystem::path place =
+        is_script ? store_.log_folder_of(ended.job.keys) / kOutputFile : store_.folder_of(ended.job.keys);
+    const std::string message = ended.job.name + " in " + place.string() + ": " + reason;
     if (code == 2) throw ConfigError(message);
     if (code == 4) throw FileError(message);
     throw RunError(message);
@@ -184,9 +193,11 @@ Backlog backlog_of(const Plan& plan, RunStore& store) {
       // Get the winner before listing the trials, since other processes may finish trials meanwhile.
       const auto winner = winning_trial(cell, store);
       if (cell.search) {
-        const std::string& key = cell.search->key;
-        for (const Keys& trial : cell.search->trials)
-          add(trial, ", trial of " + key + " = " + trial.at(key), true);
+        for (const Keys& trial : cell.search->trials) {
+          std::vector<std::string> values;
+          for (const std::string& key : cell.search->keys) values.push_back(key + " = " + trial.at(key));
+          add(trial, ", trial of " + joined(values), true);
+        }
       }
       for (const Keys& run : runs_per_seed(cell, winner.value_or(0)))
         add(run, ", seed " + run.at("run.seed"), winner.has_value());

@@ -23,11 +23,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Settings that change no result. data.path is among them, since the data counts by its content.
-constexpr std::array<std::string_view, 6> kWithoutEffect{
-    "run.name", "run.threads", "run.timestamps", "run.client_state_mb", "server.checkpoint_every",
-    "data.path"};
-
 std::string hexadecimal(std::uint64_t number) {
   std::ostringstream text;
   text << std::hex << std::setw(16) << std::setfill('0') << number;
@@ -52,12 +47,14 @@ fs::path sibling_model_file(fs::path model) {
   return model.replace_extension(model.extension() == ".pt" ? ".safetensors" : ".pt");
 }
 
-// Returns whether a path in a data folder is not data, but an experiment, its runs or its report.
+// Returns whether a path in a data folder is not data, but an experiment, its scripts, its runs or its
+// report.
 bool is_experiment_file(const fs::path& path, const fs::path& root) {
   std::error_code ignored;
   return path.filename().string().starts_with('.') || path.extension() == ".experiment" ||
-         path.extension() == ".md" || fs::equivalent(path, root, ignored) ||
-         fs::exists(path / "verdicts.csv", ignored) || fs::exists(path / "index.html", ignored);
+         path.extension() == ".md" || path.extension() == ".py" || path.filename() == "__pycache__" ||
+         fs::equivalent(path, root, ignored) || fs::exists(path / "verdicts.csv", ignored) ||
+         fs::exists(path / "index.html", ignored);
 }
 
 std::set<fs::path> list_input_files(const fs::path& folder, const fs::path& root) {
@@ -80,9 +77,18 @@ std::set<fs::path> list_input_files(const fs::path& folder, const fs::path& root
 
 }  // namespace
 
+bool is_without_effect(std::string_view key) {
+  constexpr std::array<std::string_view, 6> kWithoutEffect{
+      "run.name", "run.threads", "run.timestamps", "run.client_state_mb", "server.checkpoint_every",
+      "data.path"};
+  return std::ranges::contains(kWithoutEffect, key);
+}
+
 Options RunStore::options_of(const Keys& keys) const {
   Options options = defaults_;
-  for (const auto& [key, value] : keys) options.set(key, value);
+  for (const auto& [key, value] : keys) {
+    if (key != kScriptKey) options.set(key, value);
+  }
   return options;
 }
 
@@ -103,9 +109,11 @@ const fs::path& RunStore::folder_of(const Keys& keys) {
   const Options options = options_of(keys);
   std::string identity;
   for (const auto& [key, value] : keys) {
-    if (std::ranges::contains(kWithoutEffect, key)) continue;
+    if (is_without_effect(key)) continue;
     const OptionSpec* const spec = options.schema().find(key);
-    const FileUse use = spec == nullptr ? FileUse::none : file_use_of(*spec, value);
+    const FileUse use = key == kScriptKey ? FileUse::input
+                        : spec == nullptr ? FileUse::none
+                                          : file_use_of(*spec, value);
     identity += key + '=' + (use == FileUse::input || use == FileUse::model ? fingerprint(value) : value);
     if (std::error_code ignored;
         use == FileUse::model && fs::is_regular_file(sibling_model_file(value), ignored))
@@ -119,9 +127,27 @@ const fs::path& RunStore::folder_of(const Keys& keys) {
   return folders_[keys] = root_ / hexadecimal(checksum_of(identity));
 }
 
+bool RunStore::has_current_sources(const Keys& keys) {
+  const fs::path folder = fs::path(keys.at(kScriptKey)).parent_path();
+  try {
+    std::istringstream sources(read_text(log_folder_of(keys) / kSourcesFile));
+    for (std::string path, text; std::getline(std::getline(sources, path, '\0'), text, '\0');) {
+      if (read_text(folder / path) != text) return false;
+    }
+    return true;
+  } catch (const FileError&) {
+    return false;
+  }
+}
+
 std::optional<RunOutcome> RunStore::outcome_of(const Keys& keys) {
   const RunFolder folder(folder_of(keys));
   if (const auto known = outcomes_.find(folder.path()); known != outcomes_.end()) return known->second;
+  if (keys.contains(kScriptKey)) {
+    if (!has_current_sources(keys)) return std::nullopt;
+    if (std::error_code ignored; fs::exists(log_folder_of(keys) / kDivergedFile, ignored))
+      return outcomes_[folder.path()] = RunOutcome{.diverged = true};
+  }
   RunSummary summary;
   try {
     if (std::error_code ignored; !fs::exists(folder.summary(), ignored)) return std::nullopt;

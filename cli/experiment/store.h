@@ -9,6 +9,15 @@
 
 namespace gossamer::experiment {
 
+// Files in a run's log folder. A script leaves the last two: each of its sources as a path and a text, which
+// both end with a zero byte, and a mark that its training has diverged.
+inline constexpr const char* kOutputFile = "output.txt";
+inline constexpr const char* kSourcesFile = "sources";
+inline constexpr const char* kDivergedFile = "diverged";
+
+// Returns whether a setting changes no result. data.path does not, since the data counts by its content.
+bool is_without_effect(std::string_view key);
+
 // A run that has come to its end, or has diverged.
 struct RunOutcome {
   double wall_s = 0;
@@ -25,6 +34,11 @@ class RunStore {
   const std::filesystem::path& root() const noexcept { return root_; }
   Options options_of(const Keys& keys) const;
   const std::filesystem::path& folder_of(const Keys& keys);
+  std::filesystem::path log_folder_of(const Keys& keys) {
+    return root_ / "logs" / folder_of(keys).filename();
+  }
+  // Returns whether a script and its local imports are still those with which its run began.
+  bool has_current_sources(const Keys& keys);
   // Returns how a run has ended, or nothing if it is missing, was interrupted or has failed.
   std::optional<RunOutcome> outcome_of(const Keys& keys);
   // Returns the measure's value for a run that has an outcome. Throws FileError.

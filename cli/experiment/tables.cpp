@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <format>
 #include <functional>
 
 #include "cli/experiment/results.h"
@@ -78,18 +79,20 @@ Row headings_of(const std::vector<Measure>& measures) {
 Row searched_keys(const Sweep& sweep) {
   Row keys;
   for (const Cell& cell : sweep.cells) {
-    if (cell.search && !std::ranges::contains(keys, cell.search->key)) keys.push_back(cell.search->key);
+    for (const std::string& key : cell.search ? cell.search->keys : Row()) {
+      if (!std::ranges::contains(keys, key)) keys.push_back(key);
+    }
   }
   return keys;
 }
 
 // Returns the winner's value, marked if it is at an end of its list, beyond which a better one may lie.
-std::string winning_value_text(const SettingSearch& search, std::size_t winner) {
+std::string winning_value_text(const SettingSearch& search, const std::string& key, std::size_t winner) {
   std::vector<double> numbers;
   for (const Keys& trial : search.trials) {
-    if (const auto number = parse_number_or_percent(trial.at(search.key))) numbers.push_back(*number);
+    if (const auto number = parse_number_or_percent(trial.at(key))) numbers.push_back(*number);
   }
-  const std::string& value = search.trials[winner].at(search.key);
+  const std::string& value = search.trials[winner].at(key);
   if (numbers.size() < search.trials.size()) return value;
   const auto [low, high] = std::ranges::minmax(numbers);
   return value + (numbers[winner] == low ? " (lowest)" : numbers[winner] == high ? " (highest)" : "");
@@ -106,6 +109,42 @@ std::vector<Row> escaped_head_and_rows(const ReportTable& table,
   rows.insert(rows.end(), table.rows.begin(), table.rows.end());
   for (Row& row : rows) std::ranges::transform(row, row.begin(), escaped);
   return rows;
+}
+
+std::string number_field(double value) { return std::isfinite(value) ? shortest(value) : ""; }
+
+// Returns the head of a table of runs or cells, up to their results.
+Row axes_and_keys(const Sweep& sweep, const Row& keys) {
+  Row head;
+  for (const Coordinate& coordinate : sweep.cells.front().coordinates) head.push_back(coordinate.axis);
+  head.append_range(keys);
+  return head;
+}
+
+Row values_of_axes_and_keys(const Cell& cell, const Keys& run, const Row& keys) {
+  Row row;
+  for (const Coordinate& coordinate : cell.coordinates) row.push_back(coordinate.value);
+  for (const std::string& key : keys) row.push_back(run.contains(key) ? run.at(key) : "");
+  return row;
+}
+
+std::string escape_latex(const std::string& text) {
+  static const std::map<char, const char*> kWords{{'\\', "textbackslash"},  {'~', "textasciitilde"},
+                                                  {'^', "textasciicircum"}, {'<', "textless"},
+                                                  {'>', "textgreater"},     {'|', "textbar"}};
+  std::string escaped;
+  for (const char c : printable(text)) {
+    if (kWords.contains(c)) {
+      escaped += std::format("\\{}{{}}", kWords.at(c));
+    } else if (c == '[' || c == '*') {  // they would continue the line break before a row
+      escaped += {'{', c, '}'};
+    } else {
+      escaped.append(std::string_view("#$%&_{}").contains(c) ? 1 : 0, '\\').push_back(c);
+    }
+  }
+  constexpr std::string_view kPlusMinus = "±";
+  while (escaped.contains(kPlusMinus)) escaped.replace(escaped.find(kPlusMinus), kPlusMinus.size(), "$\\pm$");
+  return escaped;
 }
 
 }  // namespace
@@ -137,30 +176,43 @@ ReportTable search_table(const Sweep& sweep, RunStore& store) {
   if (keys.empty()) return {};
   return grid_table(sweep, sweep.title + ": " + joined(keys) + ", chosen on held-out training examples", keys,
                     [&](const Cell& cell, std::size_t field) -> std::string {
-                      if (!cell.search || cell.search->key != keys[field]) return "";
+                      if (!cell.search || !std::ranges::contains(cell.search->keys, keys[field])) return "";
                       const auto winner = winning_trial(cell, store);
-                      return winner ? winning_value_text(*cell.search, *winner) : "not run";
+                      return winner ? winning_value_text(*cell.search, keys[field], *winner) : "not run";
                     });
 }
 
 ReportTable run_table(const Sweep& sweep, RunStore& store) {
-  ReportTable table{sweep.title, {}, {}};
-  for (const Coordinate& coordinate : sweep.cells.front().coordinates) table.head.push_back(coordinate.axis);
   Row keys = searched_keys(sweep);
   keys.emplace_back("run.seed");
-  table.head.insert(table.head.end(), keys.begin(), keys.end());
+  ReportTable table{sweep.title, axes_and_keys(sweep, keys), {}};
   for (const Measure& measure : sweep.measures) table.head.push_back(measure.text);
   table.head.emplace_back("folder");
   for (const Cell& cell : sweep.cells) {
     for (const Keys& run : finished_runs(cell, store)) {
-      Row& row = table.rows.emplace_back();
-      for (const Coordinate& coordinate : cell.coordinates) row.push_back(coordinate.value);
-      for (const std::string& key : keys) row.push_back(run.contains(key) ? run.at(key) : "");
-      for (const Measure& measure : sweep.measures) {
-        const double value = store.value_of(run, measure);
-        row.push_back(std::isfinite(value) ? shortest(value) : "");
-      }
+      Row& row = table.rows.emplace_back(values_of_axes_and_keys(cell, run, keys));
+      for (const Measure& measure : sweep.measures) row.push_back(number_field(store.value_of(run, measure)));
       row.push_back(store.folder_of(run).string());
+    }
+  }
+  return table;
+}
+
+ReportTable mean_table(const Sweep& sweep, RunStore& store) {
+  const Row keys = searched_keys(sweep);
+  ReportTable table{sweep.title, axes_and_keys(sweep, keys), {}};
+  table.head.emplace_back("seeds");
+  for (const Measure& measure : sweep.measures)
+    table.head.append_range(Row{measure.text + " mean", measure.text + " deviation"});
+  for (const Cell& cell : sweep.cells) {
+    const std::vector<Keys> runs = finished_runs(cell, store);
+    if (runs.empty()) continue;
+    Row& row = table.rows.emplace_back(values_of_axes_and_keys(cell, runs.front(), keys));
+    row.push_back(std::to_string(runs.size()));
+    for (const Measure& measure : sweep.measures) {
+      const SeedValues sample = values_over_seeds(cell, measure, store).value_or(SeedValues{});
+      row.push_back(number_field(sample.mean()));
+      row.push_back(runs.size() > 1 && std::isfinite(sample.mean()) ? shortest(sample.deviation()) : "");
     }
   }
   return table;
@@ -180,6 +232,7 @@ std::string as_terminal_text(const ReportTable& table) {
       text += row[i] +
               (i + 1 < row.size() ? std::string(widths[i] + 2 - count_utf8_characters(row[i]), ' ') : "\n");
   }
+  for (const std::string& note : table.notes) text += "- " + printable(note) + '\n';
   return text;
 }
 
@@ -200,7 +253,19 @@ std::string as_markdown(const ReportTable& table) {
     for (const std::string& field : row) text += "| " + field + " ";
     text += "|\n";
   }
+  if (!table.notes.empty()) text += '\n';
+  for (const std::string& note : table.notes) text += "- " + escape_markdown(note) + '\n';
   return text;
+}
+
+std::string as_latex(const ReportTable& table) {
+  std::string text;
+  for (const std::string& note : table.notes) text += "% " + printable(note) + '\n';
+  text += "\\begin{tabular}{" + std::string(table.head.size(), 'l') + "}\n\\hline\n";
+  const char* rule = "\\hline\n";
+  for (const Row& row : escaped_head_and_rows(table, escape_latex))
+    text += joined(row, " & ") + " \\\\\n" + std::exchange(rule, "");
+  return text + "\\hline\n\\end{tabular}\n";
 }
 
 std::string as_csv(const ReportTable& table) {

@@ -21,10 +21,14 @@ ReportTable search_table(const Sweep& sweep, RunStore& store);
 // Returns a table with a row per finished run and its folder, in the units of metrics.jsonl.
 ReportTable run_table(const Sweep& sweep, RunStore& store);
 
-// These three format a table without its title.
+// Returns a table with a row per finished cell: the mean and deviation of each measure, in the same units.
+ReportTable mean_table(const Sweep& sweep, RunStore& store);
+
+// These format a table without its title. CSV has no notes, and LaTeX has them as comments.
 std::string as_terminal_text(const ReportTable& table);
 std::string as_markdown(const ReportTable& table);
 std::string as_csv(const ReportTable& table);
+std::string as_latex(const ReportTable& table);
 
 // Escapes plain text, so that Markdown shows it unchanged.
 std::string escape_markdown(const std::string& text);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "core/logging.h"
 #include "core/settings/run_kind.h"
 
 namespace gossamer {
@@ -10,6 +11,10 @@ namespace gossamer {
 std::vector<Options> runs_by_seed(const Options& options) {
   const std::int64_t runs = options.integer("run.seeds");
   if (runs == 1) return {options};
+  if (const std::string& file = options.text("model.file");
+      !file.empty() && options.text("model.initial").empty())
+    log_info("run.seeds: all seeds begin with the same weights, those of " + file +
+             "; an experiment can give each a file of its own");
   std::vector<Options> all;
   for (std::int64_t run = 0; run < runs; ++run) {
     Options one = options;

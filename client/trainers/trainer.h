@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "client/trainers/rules/algorithm_traits.h"
@@ -39,6 +40,7 @@ struct TrainTask {
   // late, the update is that of the steps so far. Empty: never.
   std::function<bool(double)> is_late{};
   bool ignores_labels = true;  // ModelTraits::ignores_labels; if not, a crop's border has the class 0
+  std::string_view settings{};  // Assignment::settings
 
   // Whether another of the planned steps is to be made.
   bool goes_on(std::int64_t done, std::int64_t planned) const {

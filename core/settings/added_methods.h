@@ -9,8 +9,8 @@
 #include "core/registry.h"
 #include "core/settings/sync_kind.h"
 
-// A model, data set, loop, topology or sync mode that a user's executable adds before it starts. Below,
-// `chooser` is the setting that selects a method, such as "model.name".
+// A model, data set, loop, strategy, topology or sync mode that a user's executable adds before it starts.
+// Below, `chooser` is the setting that selects a method, such as "model.name".
 namespace gossamer {
 
 struct AddedMethod {
@@ -20,6 +20,8 @@ struct AddedMethod {
   // For a sync mode only: its traits, for code that cannot use its SyncPolicy.
   std::function<SyncKind()> kind{};
   std::function<bool(const Options&)> ends_rounds_early{};
+  bool keeps_state = false;  // for a loop only
+  std::string parts{};       // for a strategy only: as server.strategy has them for one in Python
 };
 
 // Registers a method. Throws std::logic_error if the program has started, or the name was added before.

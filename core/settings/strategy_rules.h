@@ -7,6 +7,7 @@
 
 #include "core/layout.h"
 #include "core/options.h"
+#include "core/settings/added_methods.h"
 #include "core/text/text.h"
 
 // The setting that tells all processes which parts the server's strategy has (docs/strategies.md).
@@ -17,8 +18,9 @@ inline constexpr const char* kStrategyKey = "server.strategy";
 // Returns whether the strategy defines `part`: plan, aggregate, update, plan_evaluation, extra, or
 // after_round, which every strategy has.
 inline bool strategy_has(const Options& options, std::string_view part) {
-  return options.schema().find(kStrategyKey) != nullptr &&
-         std::ranges::contains(split(options.text(kStrategyKey)), part);
+  if (options.schema().find(kStrategyKey) == nullptr) return false;
+  const AddedMethod* const added = find_added(kStrategyKey, options.text(kStrategyKey));
+  return std::ranges::contains(split(added != nullptr ? added->parts : options.text(kStrategyKey)), part);
 }
 
 // Returns whether the strategy chooses clients and sends them settings.

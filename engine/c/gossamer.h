@@ -175,7 +175,7 @@ typedef struct gossamer_result {
   // After training, the weight of the update; 0 means as declared. After an evaluation, the number of test
   // examples; 0 means that a client has none, or that the server does not know.
   int64_t examples;
-  int64_t samples;                 // examples processed in training, with repeats; 0: `examples`
+  int64_t samples;                 // examples processed in training, with repeats; 0: as advised
   double loss;                     // the mean per example
   double accuracy;                 // after an evaluation, 0 to 1
   const gossamer_metric* metrics;  // at most 32

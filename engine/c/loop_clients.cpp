@@ -46,6 +46,11 @@ void LoopClients::begin(Work work, const Parcel& model) {
   begun.ticket = loop_.ask(*assignment, states());
 }
 
+std::int64_t LoopClients::reported_samples(Work work) {
+  StartedWork& begun = begun_.at(work);
+  return begun.assignment() == nullptr ? 0 : loop_.reported_samples(begun.ticket, should_stop);
+}
+
 Result<Parcel> LoopClients::outcome(Work work) {
   StartedWork begun = std::move(begun_.extract(work).mapped());
   if (!begun.opened) return begun.opened.fault();

@@ -22,6 +22,8 @@ class LoopClients final : public SimulatedClients {
   std::size_t ahead() const override { return ahead_; }
 
   void begin(Work work, const Parcel& model) override;
+  bool may_report_samples() const override { return loop_.may_report_samples(); }
+  std::int64_t reported_samples(Work work) override;
   Result<Parcel> outcome(Work work) override;
   void forget(Work work) override;
   // Throws std::logic_error, since a user's loop does not support sync.pull = on_request.

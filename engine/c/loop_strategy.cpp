@@ -7,8 +7,6 @@
 
 #include "core/checksum.h"
 #include "core/logging.h"
-#include "core/metrics/named_metrics.h"
-#include "core/metrics/reported_loss.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/strategy_rules.h"
 #include "core/text/printable.h"
@@ -16,9 +14,6 @@
 
 namespace gossamer {
 namespace {
-
-constexpr const char* kStateSection = "strategy";
-constexpr const char* kEndSection = "strategy has ended";
 
 std::vector<TensorSpec> declared_extra_tensors(LoopTensors given) {
   std::vector<TensorSpec> extras;
@@ -53,27 +48,12 @@ std::span<const float> decided_values(const gossamer_decision& decision, const P
 std::string replies_as_json(std::span<const Strategy::Reply> replies) {
   nlohmann::json all = nlohmann::json::array();
   for (const auto& [update, weight] : replies) {
-    nlohmann::json metrics = nlohmann::json::object();
-    for (const auto& [name, sum] : named_metrics_of(update.info.notes)) metrics[name] = sum.mean();
-    if (update.info.samples > 0 && !std::isnan(loss_of(update.info)))
-      metrics["loss"] = update.info.train_loss;
     all.push_back({{"client", update.info.client},
                    {"weight", weight},
                    {"samples", update.info.samples},
-                   {"metrics", std::move(metrics)}});
+                   {"metrics", metrics_for_strategy(update.info)}});
   }
   return all.dump();
-}
-
-// Returns the fields of a round's record that a private run's strategy may see. The others, such as the
-// number of clients, have no noise. Test metrics are safe, since only the server evaluates.
-std::string record_for_private_run(const RoundMetrics& metrics) {
-  const auto whole = nlohmann::ordered_json::parse(to_json(metrics));
-  nlohmann::ordered_json kept;
-  for (const auto& [name, value] : whole.items()) {
-    if (name == "round" || name == "epsilon" || name.starts_with("test_")) kept[name] = value;
-  }
-  return kept.dump();
 }
 
 }  // namespace
@@ -176,25 +156,18 @@ void LoopStrategy::after_round(const RoundMetrics& metrics, const Parameters& mo
   const auto take = [&](const gossamer_decision& decision) {
     const auto state =
         checked_span(static_cast<const char*>(decision.state), decision.state_size, "decision.state");
-    state_.assign(state.begin(), state.end());
-    has_ended_run_ = decision.ends_run != 0;
+    state_ = {{state.begin(), state.end()}, decision.ends_run != 0};
   };
   call_strategy({.task = GOSSAMER_AFTER_ROUND,
                  .round = metrics.round,
                  .model = {nullptr, model.values},
-                 .text = is_private_ ? record_for_private_run(metrics) : to_json(metrics)},
+                 .text = record_for_strategy(metrics, is_private_)},
                 {.take = take});
 }
 
-void LoopStrategy::save(CheckpointWriter& writer) const {
-  writer.add(kStateSection, std::as_bytes(std::span(state_)));
-  writer.add_pod(kEndSection, static_cast<std::uint8_t>(has_ended_run_));
-}
-
 void LoopStrategy::restore(const CheckpointReader& reader) {
-  state_ = reader.text(kStateSection);
-  has_ended_run_ = reader.pod<std::uint8_t>(kEndSection) != 0;
-  queue_.push_notice({.task = GOSSAMER_RESTORED, .state = state_});
+  state_.restore(reader);
+  queue_.push_notice({.task = GOSSAMER_RESTORED, .state = state_.bytes});
 }
 
 void LoopStrategy::call_strategy(LoopRequest request, const StrategyCall& call) {

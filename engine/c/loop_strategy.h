@@ -5,6 +5,7 @@
 
 #include "engine/c/request_queue.h"
 #include "server/strategy/strategy.h"
+#include "server/strategy/strategy_records.h"
 
 namespace gossamer {
 
@@ -35,8 +36,8 @@ class LoopStrategy final : public Strategy {
   void update(Round round, const Parameters& model, std::span<float> update,
               std::optional<Totals> totals) override;
   void after_round(const RoundMetrics& metrics, const Parameters& model) override;
-  bool has_ended_run() const noexcept override { return has_ended_run_; }
-  void save(CheckpointWriter& writer) const override;
+  bool has_ended_run() const noexcept override { return state_.has_ended_run; }
+  void save(CheckpointWriter& writer) const override { state_.save(writer); }
   void restore(const CheckpointReader& reader) override;
 
  private:
@@ -47,9 +48,8 @@ class LoopStrategy final : public Strategy {
   Parts parts_;
   std::vector<TensorSpec> extras_;
   std::uint64_t most_settings_bytes_ = 0;
-  std::string state_;
+  StrategyState state_;
   bool is_private_ = false;
-  bool has_ended_run_ = false;
 };
 
 }  // namespace gossamer

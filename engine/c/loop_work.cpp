@@ -10,6 +10,7 @@
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "privacy/privacy_plan.h"
+#include "simulation/reported_samples.h"
 #include "simulation/simulated_clients.h"
 
 namespace gossamer {
@@ -29,6 +30,7 @@ LoopWork::LoopWork(const Options& options, RequestQueue& queue, std::span<const 
   for (const std::int64_t count : examples) {
     if (count > 0) fewest_examples_ = std::min(fewest_examples_, count);
   }
+  if (!clock_follows_loop(options)) reports_samples_ = false;
   if (options.text("attack.name") != "none") attackers_.emplace(options, make_update_attack(options));
 }
 
@@ -62,6 +64,12 @@ LoopAnswer LoopWork::wait(RequestQueue::Ticket ticket, const Assignment& work,
     answer.state.reset();
   }
   return answer;
+}
+
+std::int64_t LoopWork::reported_samples(RequestQueue::Ticket ticket, const std::function<bool()>& gives_up) {
+  const auto samples = ticket == kNoExamples ? std::nullopt : queue_.samples_of(ticket, gives_up);
+  if (samples && !reports_samples_) reports_samples_ = *samples > 0;
+  return samples.value_or(0);
 }
 
 void LoopWork::attack(const Assignment& work, LoopAnswer& answer, const ClientStates& states) {

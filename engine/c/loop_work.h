@@ -30,6 +30,10 @@ class LoopWork {
   // and round. Throws SimulationStopped if the loop closes or `gives_up` returns true.
   LoopAnswer wait(RequestQueue::Ticket ticket, const Assignment& work,
                   const std::function<bool()>& gives_up = {});
+  // These two serve VirtualClients. A loop whose first update reports no samples is not waited for again, so
+  // that its updates need not stay in memory until they are due.
+  bool may_report_samples() const noexcept { return reports_samples_.value_or(true); }
+  std::int64_t reported_samples(RequestQueue::Ticket ticket, const std::function<bool()>& gives_up = {});
   // Applies the attack to `answer` if it is a malicious client's update. May first ask all malicious clients
   // to train on the model of `work`. Throws like wait().
   void attack(const Assignment& work, LoopAnswer& answer, const ClientStates& states);
@@ -50,6 +54,7 @@ class LoopWork {
   std::map<ClientId, std::int64_t> failures_;  // consecutive errors per client
   std::int64_t skipped_examples_ = 0;          // sum over all skips since the last update
   bool has_first_round_ = false, has_update_ = false;
+  std::optional<bool> reports_samples_;
   std::optional<Attackers> attackers_;
 };
 

@@ -65,22 +65,36 @@ void RequestQueue::release_batch_of(Ticket ticket) {
   if (batch != unfilled_.end()) release_batch(batch, std::move(lock));
 }
 
-LoopAnswer RequestQueue::wait(Ticket ticket, const std::function<bool()>& gives_up) {
+std::pair<LoopAnswer*, std::unique_lock<std::mutex>> RequestQueue::await(
+    Ticket ticket, const std::function<bool()>& gives_up) {
   release_batch_of(ticket);
   std::unique_lock lock(mutex_);
   if (const auto queued = std::ranges::find(questions_, ticket, &LoopRequest::ticket);
       queued != questions_.end())
     std::rotate(questions_.begin(), queued, std::next(queued));
   awaited_ = ticket;
-  LoopAnswer answer;
+  LoopAnswer* answer = nullptr;
   answered_.wait(lock, [&] {
     const auto open = open_.find(ticket);
     if (open == open_.end()) return true;
-    if (open->second) answer = *std::move(open->second);
+    if (open->second) answer = &*open->second;
     return open->second.has_value() || (gives_up && gives_up());
   });
+  return {answer, std::move(lock)};
+}
+
+LoopAnswer RequestQueue::wait(Ticket ticket, const std::function<bool()>& gives_up) {
+  auto [given, lock] = await(ticket, gives_up);
+  LoopAnswer answer = given != nullptr ? std::move(*given) : LoopAnswer();
   withdraw(ticket, std::move(lock));
   return answer;
+}
+
+std::optional<std::int64_t> RequestQueue::samples_of(Ticket ticket, const std::function<bool()>& gives_up) {
+  const auto [answer, lock] = await(ticket, gives_up);
+  const Update* const update = answer != nullptr ? std::get_if<Update>(&answer->content) : nullptr;
+  if (update == nullptr) return std::nullopt;
+  return answer->has_samples ? update->info.samples : 0;
 }
 
 void RequestQueue::call_off(Ticket ticket) { withdraw(ticket, std::unique_lock(mutex_)); }

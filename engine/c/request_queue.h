@@ -40,6 +40,9 @@ class RequestQueue {
   // Moves the request to the front, and waits for its answer. The answer is empty if the request is cancelled
   // or `gives_up` returns true. `gives_up` is called at first and after wake(), and must not use the queue.
   LoopAnswer wait(Ticket ticket, const std::function<bool()>& gives_up = {});
+  // Waits likewise, but leaves the answer for wait(). Returns the samples that an update reports, or 0.
+  // Returns nothing for any other answer.
+  std::optional<std::int64_t> samples_of(Ticket ticket, const std::function<bool()>& gives_up);
   void call_off(Ticket ticket);
   // Makes pop() throw `failure` once the queued requests are gone.
   void fail(std::exception_ptr failure);
@@ -60,6 +63,9 @@ class RequestQueue {
   using Batches = std::map<std::tuple<Round, double, std::uint64_t>, std::vector<LoopRequest>>;
 
   void release_batch_of(Ticket ticket);
+  // Returns the request's answer or null, and the held lock of mutex_.
+  std::pair<LoopAnswer*, std::unique_lock<std::mutex>> await(Ticket ticket,
+                                                             const std::function<bool()>& gives_up);
   bool has_request_or_failure() const { return !notices_.empty() || !questions_.empty() || failure_; }
   // These three are given the held lock of mutex_, and release it.
   void release_batch(Batches::iterator batch, std::unique_lock<std::mutex> lock);

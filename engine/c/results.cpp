@@ -16,6 +16,7 @@
 #include "engine/rules/notices.h"
 #include "privacy/privacy_plan.h"
 #include "server/cohort/cohort_sampler.h"
+#include "simulation/device_model.h"
 
 namespace gossamer {
 namespace {
@@ -86,7 +87,11 @@ void set_update(const LoopRole& role, LoopRequest& request, const gossamer_resul
     throw wrong_call_error("the client's number of examples is missing; give it with the update");
   Update update;
   update.info.weight = static_cast<double>(examples);
-  update.info.samples = result.samples > 0 ? result.samples : examples;
+  answer.has_samples = result.samples > 0;
+  update.info.samples = answer.has_samples ? result.samples
+                                           : samples_of_work(examples, request.steps,
+                                                             role.options().integer("client.local_epochs"),
+                                                             role.options().integer("client.batch_size"));
   if (!is_private)
     set_named_metrics(update.info.notes, metrics_of(role.options(), result, update.info.weight));
   const UpdateParts parts(role.options(), role.tensors(), result);

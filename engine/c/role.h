@@ -75,6 +75,7 @@ struct LoopAnswer {
       content{};                       // monostate: cancelled
   std::optional<std::string> state{};  // the client's new state; not set: unchanged
   bool has_change = false;             // an Update's parameters are not all zero
+  bool has_samples = false;            // the loop has counted an Update's samples itself
 };
 
 // Returns `text` with a prefix such as "client 3, round 7: ".

@@ -36,6 +36,11 @@ class LoopPeers final : public VirtualPeers {
     begun_[work.client] = {std::move(assignment), ticket};
   }
 
+  bool may_report_samples() const override { return loop_.may_report_samples(); }
+  std::int64_t reported_samples(ClientId client) override {
+    return loop_.reported_samples(begun_.at(client).second);
+  }
+
   Result<PrivateUpdate> outcome(ClientId client) override {
     const auto [assignment, ticket] = std::move(begun_.extract(client).mapped());
     LoopAnswer answer = loop_.wait(ticket, assignment);

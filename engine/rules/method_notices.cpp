@@ -142,7 +142,7 @@ void warn_of_settings_left_to_loop(const Options& options) {
   if (!is_added(options, "algorithm.name")) return;
   for (const char* key :
        {"client.optimizer", "client.momentum", "client.weight_decay", "client.clip_gradients",
-        "client.class_weights", "client.local_steps", "client.micro_batch_size", "model.label_smoothing"}) {
+        "client.class_weights", "client.micro_batch_size", "model.label_smoothing"}) {
     if (options.changed(key))
       log_warning(setting_with_value(options, key) +
                   ": has no effect unless the loop reads it from work.options");

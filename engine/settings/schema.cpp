@@ -99,13 +99,12 @@ void add_process_options(OptionSchema& schema) {
                          "built-in architecture, and neither a model nor data is named")
                  .local()
                  .in(Mode::loop));
-  schema.add(
-      text_option("server.strategy", "",
-                  "the parts of the strategy that the server was given in Python or C, which sets this: "
-                  "plan, aggregate, update, plan_evaluation, extra, after_round; or questions")
-          .newer()
-          .shared()
-          .in(Mode::loop));
+  schema.add(text_option("server.strategy", "",
+                         "a strategy of add_strategy() in C++. One in Python or C sets this to its parts: "
+                         "plan, aggregate, update, plan_evaluation, extra, after_round; or questions")
+                 .newer()
+                 .shared()
+                 .in(Mode::loop));
   schema.add(text_option("client.listen", "tcp://127.0.0.1:*",
                          "address on which a peer listens for the other peers (ZeroMQ); port *: a free one")
                  .in(Mode::split | Mode::loop | Mode::pipeline | Mode::peer));

@@ -52,17 +52,6 @@ at::ScalarType stored_type(const std::string& path, const std::string& tensor, c
                   "; floats of 16, 32 and 64 bits, integers and booleans are accepted");
 }
 
-NamedTensors read_safetensors_weights(const std::string& path) {
-  const std::string bytes = read_weights_file(path);
-  NamedTensors found;
-  for (const StoredTensor& stored : parse_safetensors(path, bytes).tensors) {
-    const at::Tensor tensor = at::empty(stored.shape, stored_type(path, stored.name, stored.type));
-    if (!stored.bytes.empty()) std::memcpy(tensor.data_ptr(), stored.bytes.data(), stored.bytes.size());
-    found.emplace_back(stored.name, tensor);
-  }
-  return found;
-}
-
 at::Tensor read_storage(caffe2::serialize::PyTorchStreamReader& archive, const PickledTensor& entry,
                         at::ScalarType type) {
   auto [data, size] = archive.getRecord("data/" + entry.record);
@@ -182,8 +171,38 @@ std::map<std::string, ZipMember> archive_records(const std::string& path, std::i
   return records;
 }
 
+NamedTensors from_safetensors(const std::string& name, std::string_view bytes) {
+  NamedTensors found;
+  for (const StoredTensor& stored : parse_safetensors(name, bytes).tensors) {
+    const at::Tensor tensor = at::empty(stored.shape, stored_type(name, stored.name, stored.type));
+    if (!stored.bytes.empty()) std::memcpy(tensor.data_ptr(), stored.bytes.data(), stored.bytes.size());
+    found.emplace_back(stored.name, tensor);
+  }
+  return found;
+}
+
+std::string to_safetensors(const NamedTensors& tensors) {
+  std::vector<at::Tensor> dense;
+  Safetensors content;
+  for (const auto& [name, tensor] : tensors) {
+    TORCH_CHECK(tensor.defined(), "the tensor ", name, " is undefined");
+    const auto known = std::ranges::find(kStoredTypes, tensor.scalar_type(), &StoredType::type);
+    TORCH_CHECK(known != kStoredTypes.end(), "the tensor ", name, " has the type ", tensor.scalar_type(),
+                "; expected floats, integers or booleans");
+    const at::Tensor& values = dense.emplace_back(tensor.detach().cpu().contiguous());
+    content.tensors.push_back({name,
+                               std::string(known->in_safetensors),
+                               values.sizes().vec(),
+                               {static_cast<const std::byte*>(values.data_ptr()), values.nbytes()}});
+  }
+  std::string bytes = safetensors_header(content);
+  for (const StoredTensor& tensor : content.tensors)
+    bytes.append(reinterpret_cast<const char*>(tensor.bytes.data()), tensor.bytes.size());
+  return bytes;
+}
+
 NamedTensors read_weights(const std::string& path) {
-  if (is_safetensors_file(path)) return read_safetensors_weights(path);
+  if (is_safetensors_file(path)) return from_safetensors(path, read_weights_file(path));
   std::error_code error;
   const std::uintmax_t size = std::filesystem::file_size(path, error);
   std::ifstream bytes;

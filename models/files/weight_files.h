@@ -21,6 +21,11 @@ std::map<std::string, ZipMember> archive_records(const std::string& path, std::i
 // Reads the tensors of a safetensors file, or of a state_dict of torch.save(), which may be part of a
 // checkpoint. They keep the file's element types. Throws FileError.
 NamedTensors read_weights(const std::string& path);
+// Returns copies of the tensors in the bytes of a safetensors file. Throws FileError, which begins with
+// `name`.
+NamedTensors from_safetensors(const std::string& name, std::string_view bytes);
+// Returns such bytes. Throws c10::Error for a type that the format lacks.
+std::string to_safetensors(const NamedTensors& tensors);
 // Returns the tensors of read_weights() as read-only views into the mapped file, which cost no memory.
 NamedTensors map_weights(const std::string& path);
 

@@ -102,8 +102,11 @@ PeerActions PeerCoordinator::reported(const PeerReport& report, Seconds now) {
   }
   if (!std::visit([&](auto& rounds) { return rounds.add_report(report); }, rounds_)) {
     rejected_ += is_fault;
-  } else if (synchronous() != nullptr && goal_ && report.info.client == 0 &&
-             report.search->end != SearchEnd::none) {
+  } else if (!pace_.exchanges_together()) {
+    reported_samples_ += report.info.samples;
+    reported_up_ += report.bytes_sent;
+    reported_down_ += report.bytes_received;
+  } else if (goal_ && report.info.client == 0 && report.search->end != SearchEnd::none) {
     progress_.last_search = report.info.round;
   }
   return advance(now);
@@ -225,6 +228,11 @@ Commit PeerCoordinator::close_round(const CollectedRound& round, Seconds now) {
     if (checkpoints_.requires_states(version(), progress_)) metrics.consensus_distance = distance;
   }
   checkpoints_.budget().plan_after(version(), metrics.bytes_up);
+  if (!pace_.exchanges_together()) {
+    metrics.samples = std::exchange(reported_samples_, 0);
+    metrics.bytes_up = std::exchange(reported_up_, 0);
+    metrics.bytes_down = std::exchange(reported_down_, 0);
+  }
   Commit commit{metrics};
   commit.last = progress_.unpaid == progress_.next_round() || progress_.last_search == version();
   if (goal_) {

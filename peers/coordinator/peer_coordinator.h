@@ -149,7 +149,10 @@ class PeerCoordinator final : public VersionedModel {
   bool running_ = false, finished_ = false;
   bool committing_ = false;                  // from a Commit until the driver calls committed()
   std::int64_t dropped_ = 0, rejected_ = 0;  // lost peers and rejected reports since the last commit
-  SearchEnd search_end_ = SearchEnd::none;   // why the last commit has ended the line search, if it has
+  // The sums of all reports since then. Peers at their own pace are ahead, and so are their evaluated models.
+  std::int64_t reported_samples_ = 0;
+  std::uint64_t reported_up_ = 0, reported_down_ = 0;
+  SearchEnd search_end_ = SearchEnd::none;  // why the last commit has ended the line search, if it has
   Seconds gathering_s_ = 0;
 };
 

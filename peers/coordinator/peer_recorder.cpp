@@ -7,6 +7,7 @@
 #include "comms/codec.h"
 #include "comms/topologies/gossip.h"
 #include "compression/compressor.h"
+#include "compression/model_codec.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
 #include "peers/gossip/gaia_centre.h"
@@ -24,6 +25,14 @@ void plan_checkpoints(ExtraCheckpoints& extra, PeerCoordinator& coordinator) {
                                                        : Extra::none);
 }
 
+// Returns what the peers of a resumed run send each other before its first round.
+std::uint64_t bytes_of_public_copies(const GossipPlan& plan, const PeerCoordinator& coordinator) {
+  std::uint64_t copies = 0;
+  for (Rank peer = 0; peer < coordinator.population(); ++peer)
+    copies += plan.row(peer, coordinator.version()).size() - 1;
+  return copies * (kFrameHeaderBytes + coordinator.model()->values.size() * sizeof(float));
+}
+
 }  // namespace
 
 PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator, RunKeeper& keeper, Send send,
@@ -35,8 +44,11 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
       run_id_(options.digest()),
       needs_all_links_(peers_are_centres(options)),
       explains_gaps_(!options.chosen("run.eval_every") && evaluates_at_server(options)) {
-  if (const auto plan = topologies().make(options)->gossip_plan(static_cast<int>(coordinator.population())))
+  if (const auto plan = topologies().make(options)->gossip_plan(static_cast<int>(coordinator.population()))) {
     links_.emplace(plan->graph());
+    if (coordinator.version() > 0 && PeerPace(options).exchanges_together() && sends_differences(options))
+      keeper_.count_control(bytes_of_public_copies(*plan, coordinator));
+  }
   // Time the rounds as overlapping: a peer's report may arrive before the previous round is closed.
   keeper_.times()->set_pace({.lockstep = false});
   coordinator_.limit_grants(keeper_.grants_left());

@@ -7,14 +7,15 @@
 namespace gossamer {
 
 // Initialises the neighbours' public copies. A new run has one model, which is every peer's copy. After a
-// checkpoint each peer knows only its own copy, and sends it to its neighbours.
+// checkpoint each peer knows only its own copy, and sends it to its neighbours. The recorder counts that as
+// control traffic, so that a round's bytes do not depend on interruptions.
 void PeerProtocol::init_public_copies(ClientId client, Round round) {
   const Compressed copy = copies_->whole(client);
   for (const MixingWeight& entry : plan_->row(static_cast<Rank>(client), std::max<Round>(round, 1))) {
     if (round == 0) {
       static_cast<void>(copies_->hold(entry.peer, copy, 0));
-    } else if (entry.peer != client) {
-      send(FrameType::share, {client, entry.peer, round, 0, copy});
+    } else if (entry.peer != client && !lost_.contains(entry.peer)) {
+      actions_.emplace_back(Send{FrameType::share, {client, entry.peer, round, 0, copy}});
     }
   }
 }
@@ -185,8 +186,7 @@ void PeerProtocol::handle_share(FrameType type, PeerShare share) {
 }
 
 void PeerProtocol::handle_copy(const PeerShare& share) {
-  Peer& peer = peers_.at(share.to);
-  peer.bytes.received += wire_bytes(share.content);
+  const Peer& peer = peers_.at(share.to);
   const auto row = plan_->row(static_cast<Rank>(share.to), share.round);
   const bool is_neighbour = std::ranges::contains(row, share.from, &MixingWeight::peer);
   if (!is_neighbour || share.round != peer.completed)

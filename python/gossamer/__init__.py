@@ -15,6 +15,7 @@ from .config import catalogue as _catalogue
 from .config import Config, methods
 from .data_files import save_data
 from .errors import ConfigError, Error, FileError, ForkError, NumberError, RunError, TensorError, UsageError
+from .experiment import Examples, ExperimentRun, experiment_run
 from .keys import Keys, keygen
 from .privacy import Account, account
 from .questions import Answers, Sites, answer, sites
@@ -30,10 +31,10 @@ if TYPE_CHECKING:
     __version__: str
 
 __all__ = [
-    "Account", "Answers", "Batch", "Client", "ClientError", "Compressor", "Config", "ConfigError", "Error", "Failure",
-    "FileError", "ForkError", "Keys", "Mean", "NumberError", "Reply", "Run", "RunError", "Sites", "Strategy",
-    "TensorError", "UsageError", "Work", "WorkerError", "account", "answer", "join", "keygen", "methods",
-    "save_data", "serve", "simulate", "sites",
+    "Account", "Answers", "Batch", "Client", "ClientError", "Compressor", "Config", "ConfigError", "Error", "Examples",
+    "ExperimentRun", "Failure", "FileError", "ForkError", "Keys", "Mean", "NumberError", "Reply", "Run", "RunError",
+    "Sites", "Strategy", "TensorError", "UsageError", "Work", "WorkerError", "account", "answer", "experiment_run",
+    "join", "keygen", "methods", "save_data", "serve", "simulate", "sites",
 ]
 
 if not TYPE_CHECKING:  # with __getattr__, a type checker would accept every name

@@ -73,7 +73,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   endif()
   target_compile_definitions(program_tests PRIVATE GOSSAMER_ROUNDS_AS_RELEASED=${as_released})
   set_property(TEST released_tests APPEND PROPERTY ENVIRONMENT OPENBLAS_CORETYPE=Haswell)
-  foreach(test continued_runs damaged_lines energy hospitals init init_layouts init_recipes initial_weights measures methods needed_sites partitions peer_traffic private_files
+  foreach(test continued_runs damaged_lines energy fair_experiments hospitals init init_layouts init_recipes initial_weights measures methods needed_sites partitions peer_traffic private_files
                private_init published_data recipes released_fleets report resumed_states schedules sync_sgd tables tensor_server tensorboard
                unequal_clients)
     gossamer_python_test(${test} ${test})
@@ -130,7 +130,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
                  GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN})
 
     # A library with its main(), which the oracle of combinations loads too.
-    add_library(own_methods SHARED own_module/main.cpp)
+    add_library(own_methods SHARED own_module/main.cpp own_module/methods.cpp)
     target_link_libraries(own_methods PRIVATE test_flags Gossamer::gossamer integration_support)
     target_compile_options(own_methods PRIVATE ${GOSSAMER_OPTIMISE_TESTS})
     # It starts as quickly as the program does (cmake/GossamerEmptyLibraries.cmake).
@@ -140,7 +140,8 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     target_link_libraries(test_own_module PRIVATE own_methods)
     add_dependencies(test_programs test_own_module)
     gossamer_python_test(own_module own_module)
-    set_property(TEST integration.own_module APPEND PROPERTY ENVIRONMENT
+    gossamer_python_test(own_methods own_methods)
+    set_property(TEST integration.own_module integration.own_methods APPEND PROPERTY ENVIRONMENT
                  GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN} OWN_MODULE=$<TARGET_FILE:test_own_module>)
     gossamer_python_test(libtorch_tutorial libtorch_tutorial SLOW)
     set_property(TEST integration.libtorch_tutorial APPEND PROPERTY ENVIRONMENT GOSSAMER_BUILD=${PROJECT_BINARY_DIR})

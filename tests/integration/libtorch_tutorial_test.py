@@ -32,6 +32,14 @@ class Tutorial(PageTest):
         for summary in (simulated, ring):
             self.assertGreater(100 * summary["final_test_accuracy"], least)
 
+    def test_the_methods_of_the_library_guide_learn(self):
+        (self.top / "examples").symlink_to(ROOT / "examples")
+        self.shell(f"cmake --install {os.environ['GOSSAMER_BUILD']} --prefix build/installed")
+        guide = (ROOT / "docs/library.md").read_text()
+        self.shell(re.search(r"```sh\n(cmake -S examples/own_method.*?)```", guide, re.DOTALL)[1])
+        (summary,) = self.top.glob("runs/*/summary.json")
+        self.assertGreater(json.loads(summary.read_text())["final_test_accuracy"], 0.5)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -68,6 +68,22 @@ class Traffic(Runs):
         self.assertIn(f"checkpoint of round {last}\n", self.said)
         self.assertEqual((results_in(folder), evaluated_in(folder)), (results_in(whole), evaluated_in(whole)))
 
+    def test_a_resumption_adds_only_control_bytes(self):
+        keys = f"{GOSSIP} --server.checkpoint_every 5 --run.eval_every 5"
+        whole, cut = self.run_of(keys, 10), self.run_of(keys, 5)
+        self.run_of(f"{keys} --run.resume", 10, cut)
+        for field in "bytes_up", "bytes_down", "samples":
+            self.assertEqual(column_in(cut, field), column_in(whole, field))
+        self.assertAlmostEqual(summary_in(cut)["time_s"], summary_in(whole)["time_s"], 6)
+        # Each peer gets its state, and the public copies of its two neighbours.
+        self.assertGreater(column_in(cut, "bytes_control")[5], (3 + 2) * PEERS * MODEL_BYTES)
+
+    def test_a_round_counts_the_work_of_peers_that_are_ahead(self):
+        (self.top / "speeds.csv").write_text("10\n1000\n1000\n1000\n")
+        keys = f"--topology.name gossip --sync.mode ssp --sync.staleness 3 --network.latency_ms 1 --devices.trace {self.top}/speeds.csv"
+        samples = column_in(self.run_of(keys, 8), "samples")
+        self.assertEqual((samples[0], sum(samples)), (10 + 3 * 4 * 10, 8 * PEERS * 10))
+
     def test_the_last_line_has_the_total(self):
         summary = summary_in(self.run_of("--topology.name ring", 5))
         self.assertIn(f"{(summary['bytes_up'] + summary['bytes_control']) / 1e6:.2f} MB sent, ", self.said)

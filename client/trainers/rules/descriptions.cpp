@@ -42,7 +42,8 @@ std::vector<OptionSpec> diloco_options() {
 std::vector<AlgorithmRules> with_registered_loops(std::vector<AlgorithmRules> table) {
   for (AlgorithmRules& rules : table) rules.traits.trains_on_device = true;
   for (const AddedMethod& loop : added_methods("algorithm.name"))
-    table.push_back({.info = loop.info, .plain_training = true});
+    table.push_back(
+        {.info = loop.info, .traits = {.client_state = loop.keeps_state}, .plain_training = true});
   return table;
 }
 

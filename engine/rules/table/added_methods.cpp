@@ -30,6 +30,20 @@ void add_user_method_features(FeatureList& t) {
   t.suggest_values("central");
   t.require("client.optimizer_state", "reset", "{} makes its own optimizer");
 
+  const auto keeps_state = [](const Options& options) {
+    return is_added(options, "algorithm.name") && rules_of_algorithm(options).traits.client_state;
+  };
+  t.feature("added_loop_with_state",
+            described_condition("algorithm.name", keeps_state, "a loop that keeps state"));
+  t.require("topology.name", kServerTopologies, "the checkpoints of peers have no room for the state of {}");
+
+  t.feature("added_strategy", is_method_added_by("server.strategy", "add_strategy"));
+  t.require("algorithm.name", "fedprox " + algorithms_matching([](const AlgorithmRules& rules) {
+                                return rules.plain_training;
+                              }),
+            "has a rule of its own at the server, like {}");
+  t.require_default("pipeline.stages pipeline.cuts split.cut", "{} needs the whole model");
+
   t.feature("added_loop_without_module", !model && loop);
   t.require("algorithm.name", "fedavg", "the loop trains only a module of add_model()");
 

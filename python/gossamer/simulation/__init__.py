@@ -6,6 +6,7 @@ from concurrent.futures import Executor
 from ..adapters import Model
 from ..config import Config
 from ..evaluation import Evaluate, EvaluateClient
+from ..experiment import within_experiment
 from ..layout import Array
 from ..run import Run
 from ..strategy import Strategy
@@ -41,10 +42,10 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
     Args:
         train_client: Called with a `Work`, or a `Batch`, in a worker process. It loads, trains and submits the model.
         model: The initial model, as in `serve()`. It keeps its weights, so several runs can start from it.
-        examples: Each client's number of examples. It sets the client's virtual training time and the default weight of
-            its updates. A client with 0 skips its rounds without a call, except under DP-SGD. The length is
-            `data.clients`.
-        config: The run's settings, as in `serve()`.
+        examples: Each client's number of examples. It sets the default weight of its updates, and its virtual time
+            unless these report `samples`. A client with 0 skips its rounds without a call, except under DP-SGD. The
+            length is `data.clients`.
+        config: The run's settings, as in `serve()`. In an experiment's script, they lie over those of the experiment.
         workers: The most worker processes; by default `run.threads`, or else one per core up to 8, and one if a
             framework sees a GPU. With 0 everything runs in this process and with its threads, which suits a debugger.
         threads: The number of OpenMP and BLAS threads in each worker.
@@ -74,5 +75,7 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
     # cloudpickle and subprocess would slow down `import gossamer`.
     from .placement import Placement
     from .session import run_simulation
-    return run_simulation(train_client, model, examples, config, Placement(workers, threads, batch, devices, executor),
-                          evaluate, evaluate_client, roles, progress, strategy)
+    placement = Placement(workers, threads, batch, devices, executor)
+    with within_experiment(config) as settings:
+        return run_simulation(train_client, model, examples, settings, placement, evaluate, evaluate_client, roles,
+                              progress, strategy)

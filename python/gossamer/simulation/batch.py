@@ -69,7 +69,7 @@ class Batch:
             models: A dict, list or JAX tree of the model's parameters and buffers, each with a first axis of clients.
             examples: One weight per client; by default as given to `simulate()`. A client with 0 skips the round.
             metrics: One number per client under each name, such as `{"loss": losses}`.
-            samples: The number of examples that each client has processed; by default `examples`.
+            samples: The number of examples that each client has processed, as in `Work.submit()`.
             weight: One number per client, as in `Work.submit()`.
             extra: The extras, each with a first axis of clients.
 

@@ -11,6 +11,7 @@ from .. import adapters, devices, evaluation
 from ..config import Config
 from ..errors import ConfigError, UsageError
 from ..evaluation import Evaluate, EvaluateClient
+from ..experiment import check_swept_settings
 from ..final_states import FinalStates
 from ..handle import Handle
 from ..interruption import Interruption
@@ -87,6 +88,7 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
     with Interruption() as interruption, Handle("simulate", settings, evaluates, sizes) as handle:
         while (request := handle.next()).task != DECLARE:
             pass
+        check_swept_settings(handle.config)
         if evaluates:
             _check_evaluation(handle.config["server.evaluate"], evaluate, evaluate_client)
         placement.resolve(handle, layout, sizes)

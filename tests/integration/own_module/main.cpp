@@ -16,6 +16,9 @@
 #include "tests/integration/own_module/shapes.h"
 
 namespace own {
+
+void add_methods();  // methods.cpp
+
 namespace {
 
 using gossamer::ExampleShape, gossamer::Options;
@@ -158,6 +161,7 @@ extern "C" void add_own_methods() {
   own::add_modules();
   own::add_data();
   own::add_shapes();
+  own::add_methods();
   gossamer::add_topology<own::Circle>("circle");
   gossamer::add_topology<own::Butterfly>("butterfly");
   gossamer::add_sync_mode<own::Barrier>("barrier");

@@ -419,6 +419,9 @@ class Added(Draw):
         jobs = [{"model.name": "dense"}, {"model.name": "doubled"}, {"model.name": "doubled", "data.dataset": "sums"}]
         if "data.dataset" not in self.keys:
             jobs += [{"model.name": "mixed"}, {"model.name": "mixed", "algorithm.name": "steps"}]
+            jobs += [{"model.name": "encoder", **method} for method in (
+                {"algorithm.name": "moon"}, {"server.strategy": "fedexp"}, {"server.strategy": "wandering"},
+                {"algorithm.name": "reports", "server.strategy": "planning"})]
             jobs += [{"model.name": "tuned", "data.dataset": "visits"}, {"model.name": "vae", "data.dataset": "points"},
                      {"model.name": "gan", "data.dataset": "points", "algorithm.name": "duel"},
                      {"model.name": "listener", "data.dataset": "utterances"}]

@@ -148,8 +148,8 @@ PlotRequest plot_request(const CommandLine& line) {
     return given == line.extra.end() ? AxisRanges()
                                      : parse_axis_ranges("--" + flag + " = " + given->second, given->second, fields);
   };
-  request.x_ranges = ranges("x-range", request.x.size());
-  request.y_ranges = ranges("y-range", request.y.size());
+  request.x_ranges = ranges("x_range", request.x.size());
+  request.y_ranges = ranges("y_range", request.y.size());
   request.log_x = line.extra.contains("log");
   request.each = line.extra.contains("each");
   check(request);

@@ -20,7 +20,7 @@ struct PlotRequest {
   std::filesystem::path out = "curve.svg";
   bool each = false;   // a curve for each run, even if runs differ in nothing but their seed
   bool log_x = false;  // logarithmic x axes, for runs whose lengths differ by orders of magnitude
-  AxisRanges x_ranges{}, y_ranges{};  // of an image
+  AxisRanges x_ranges{}, y_ranges{};  // only for images
 };
 
 // From the words of `gossamer plot`. Throws ConfigError, with the choices, on an unknown field or ending.

@@ -1,9 +1,11 @@
 #include "cli/drawing/axis_ranges.h"
 
 #include <cmath>
+#include <format>
 
 #include "cli/drawing/panels.h"
 #include "core/error.h"
+#include "core/logging.h"
 #include "core/text/parsing.h"
 #include "core/text/text.h"
 
@@ -66,6 +68,11 @@ void set_axis_ranges(Picture& picture, const AxisRanges& x, const AxisRanges& y)
     const std::size_t row = i / picture.columns;
     if (y.ends[row % y.ends.size()].low.value_or(1) <= 0) panel.y_log = false;
     panel.y_range = with_given_ends(y_range_of(panel), y, row, panel.y_log);
+    if (const auto [low, high] = y_extent(panel.curves);
+        i % picture.columns == 0 && low <= high &&
+        (high < panel.y_range->first || low > panel.y_range->second))
+      log_warning(std::format("{}: shows no curve, since {} goes from {:.3g} to {:.3g}", y.place,
+                              panel.y_label, low, high));
   }
 }
 

@@ -116,7 +116,10 @@ std::vector<PlotField> all_y_fields() {
     if (metric.name == "accuracy") continue;
     fields.push_back(per_round_field(
         "test_" + std::string(metric.name), "test " + std::string(metric.label), unit_of_metric(metric),
-        [member = metric.value](const RoundMetrics& round) { return measures_of(round).*member; }));
+        [member = metric.value, name = std::string(metric.name)](const RoundMetrics& round) {
+          const auto own = round.test_named.find(name);
+          return own != round.test_named.end() ? own->second.mean() : measures_of(round).*member;
+        }));
   }
   fields.insert(
       fields.end(),
@@ -229,6 +232,11 @@ PlotFields fields_for(const std::vector<PlottedRun>& runs, const std::vector<std
       if (std::string name = run.metric_field(); !std::ranges::contains(y, name))
         y.push_back(std::move(name));
     }
+    // The field of a built-in metric also shows a loop's metric of that name.
+    std::erase_if(y, [all = y](const std::string& name) {
+      return name.starts_with(kOwnOfTest) &&
+             std::ranges::contains(all, "test_" + name.substr(name.find('.') + 1));
+    });
   }
   for (const std::string& name : y) {
     const PlotField& field = fields.y.emplace_back(y_field(name));

@@ -5,7 +5,9 @@
 #include <set>
 
 #include "core/error.h"
+#include "core/settings/added_methods.h"
 #include "engine/defaults/data.h"
+#include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
 
 namespace gossamer::experiment {
@@ -28,18 +30,23 @@ class CommonSettings {
     }
   }
 
-  // If a method refuses a guess, the others go without it too. The optimizer comes first, since it has
-  // guesses of its own. The rate and the amount of work belong to a method.
+  // If a method refuses a guess, the others go without it too. A user's loop is not known to follow any but
+  // the schedule. The optimizer comes first, since it has guesses of its own. The rate and the amount of work
+  // belong to a method.
   void withdraw_refused_guesses() {
-    for (const std::string key : {"client.optimizer", "client.momentum", "client.nesterov",
-                                  "client.weight_decay", "client.lr_schedule", "client.warmup_rounds"}) {
+    std::vector<std::string> keys = settings_left_to_loop();
+    keys.insert(keys.end(), {"client.lr_schedule", "client.warmup_rounds"});
+    for (const std::string& key : keys) {
       const auto group_of = [&](const Row& row) {
         return key == "client.optimizer" ? std::string() : row.options.raw("client.optimizer");
       };
       std::set<std::string> refusing;
       const std::string plain = store_.options_of({}).raw(key);
       for (const Row& row : open_rows(key)) {
-        if (row.options.raw(key) == plain) refusing.insert(group_of(row));
+        const bool has_loop = row.cell->keys.contains(kScriptKey) || has_own_loop(row.options);
+        if (row.options.raw(key) == plain ||
+            (has_loop && std::ranges::contains(settings_left_to_loop(), key)))
+          refusing.insert(group_of(row));
       }
       for (Row& row : open_rows(key)) {
         if (row.options.source(key).origin == Origin::guessed && refusing.contains(group_of(row)))
@@ -90,7 +97,7 @@ class CommonSettings {
     keys[key] = value;
     auto options = resolved_without_data(keys, store_);
     if (!options) return;
-    sweep_.common[key] = value;
+    sweep_.common.emplace(key, value + ", in place of " + row.options.raw(key));
     if (row.cell->search) {
       for (Keys& trial : row.cell->search->trials) {
         if (leaves_open(trial, key)) trial[key] = value;

@@ -100,10 +100,15 @@ History read_history(const std::filesystem::path& metrics_file) {
   History history;
   std::size_t rounds = 0;
   for (const std::string& line : split_and_trim(read_text(metrics_file), "\n")) {
-    const auto round = nlohmann::json::parse(line, nullptr, false);
+    auto round = nlohmann::json::parse(line, nullptr, false);
     if (!round.is_object())
       throw FileError(metrics_file.string() + ":" + std::to_string(rounds + 1) +
                       ": not a JSON object; delete the folder, and the run is made again");
+    // A loop's own r2 stands in for test_r2, so that it can share a table with the built-in methods.
+    const nlohmann::json own = round.value("test_metrics", nlohmann::json::object());
+    for (const auto& item : own.items()) {
+      if (nlohmann::json& field = round["test_" + item.key()]; field.is_null()) field = item.value();
+    }
     for (const auto& item : round.items()) {
       if (!item.value().is_number()) continue;
       std::vector<double>& column = history.columns[item.key()];

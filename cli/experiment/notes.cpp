@@ -6,6 +6,7 @@
 #include <set>
 
 #include "cli/drawing/label_text.h"
+#include "cli/experiment/common_settings.h"
 #include "cli/experiment/results.h"
 #include "cli/experiment/scripts.h"
 #include "cli/experiment/selection.h"
@@ -14,6 +15,7 @@
 #include "core/run_folder.h"
 #include "core/settings/config_file.h"
 #include "core/text/text.h"
+#include "engine/rules/notices.h"
 
 namespace gossamer::experiment {
 namespace {
@@ -75,7 +77,7 @@ std::string values_text(const RowValues& values, const Experiment& experiment) {
 
 // Returns whether a setting says where a run lies, or is measured from its data.
 bool is_incidental(const std::string& key) {
-  return is_without_effect(key) || key.ends_with("checksum") ||
+  return is_without_effect(key) || key.ends_with("checksum") || key == kExamplesKey ||
          std::ranges::contains(
              split("run.out,run.resume,run.overwrite,server.tensors_only,sync.total_examples,"
                    "data.shared_scale,data.fill,data.measured_fill,data.offsets"),
@@ -95,6 +97,7 @@ class SweepNotes {
     for (const auto& [key, value] : sweep_.common)
       lines_.push_back(std::format("Chosen for all rows that take it: {} = {}", key, value));
     add_differing_settings();
+    add_settings_left_to_scripts();
     add_samples();
     add_first_weights();
     add_warnings();
@@ -121,6 +124,25 @@ class SweepNotes {
       if (std::ranges::any_of(values, [&](const auto& row) { return row.second != values.front().second; }))
         lines_.push_back(std::format("{} differs: {}", key, values_text(values, experiment_)));
     }
+  }
+
+  // A script's config.ini has them whether it follows them or not.
+  void add_settings_left_to_scripts() {
+    NamedLists<std::set<std::string>> settings;
+    for (const auto& [cell, runs] : rows_) {
+      if (!cell->keys.contains(kScriptKey)) continue;
+      const Options options =
+          resolved_without_data(runs.front(), store_).value_or(store_.options_of(runs.front()));
+      std::vector<std::string> keys = settings_left_to_loop();
+      keys.insert(keys.end(), {"client.random_crop", "client.random_flip", "client.random_resized_crop"});
+      for (const std::string& key : keys) {
+        if (options.changed(key))
+          settings.of(cell->keys.at(kScriptKey)).insert(key + " = " + options.raw(key));
+      }
+    }
+    for (const auto& [script, left] : settings)
+      lines_.push_back(std::format("{} follows these only if it reads them from work.config: {}", script,
+                                   abridged({left.begin(), left.end()}, ", ")));
   }
 
   // Private runs record no samples, and diverged ones have ended early.
@@ -157,6 +179,7 @@ class SweepNotes {
     constexpr std::string_view kPrefix = "gossamer: warning: ";
     struct Warning {
       std::string text;
+      std::set<std::string> texts;
       std::set<const Cell*> cells;
     };
     NamedLists<Warning> warnings;
@@ -172,9 +195,11 @@ class SweepNotes {
           const std::string text = kind;
           if (const std::size_t name = kind.find(folder); name != std::string::npos)
             kind.erase(name, folder.size());
+          const std::string kind_with_numbers = kind;
           std::erase_if(kind, [](unsigned char c) { return std::isdigit(c) != 0 || c == '.'; });
           Warning& warning = warnings.of(kind);
           if (warning.cells.empty()) warning.text = text;
+          warning.texts.insert(kind_with_numbers);
           warning.cells.insert(cell);
         }
       }
@@ -186,7 +211,9 @@ class SweepNotes {
       const std::string rows = warning.cells.size() == rows_.size()
                                    ? "all rows"
                                    : abridged(rows_by_value(warned, experiment_).of("yes"), "; ");
-      lines_.push_back(std::format("A warning of {}: {}", rows, warning.text));
+      const std::size_t others = warning.texts.size() - 1;
+      lines_.push_back(std::format("A warning of {}: {}{}", rows, warning.text,
+                                   others > 0 ? std::format(" (and {} with other numbers)", others) : ""));
     }
   }
 

@@ -1,6 +1,7 @@
 #include "cli/experiment/output.h"
 
 #include <algorithm>
+#include <set>
 
 #include "cli/experiment/catalogue.h"
 #include "cli/experiment/notes.h"
@@ -43,6 +44,16 @@ ReportTable points_table(const Picture& picture) {
   return table;
 }
 
+void warn_of_missing_curves(const Picture& picture, const std::string& stem) {
+  std::set<std::string> missing;
+  for (const Panel& panel : picture.panels) {
+    for (const Curve& curve : panel.curves) {
+      if (curve.points.empty()) missing.insert(picture.legend.at(curve.style) + " has no " + panel.y_label);
+    }
+  }
+  if (!missing.empty()) log_warning(stem + ".svg lacks curves: " + joined({missing.begin(), missing.end()}));
+}
+
 void add_pictures(const Plan& plan, RunStore& store, const std::filesystem::path& folder,
                   ReportSection& section) {
   for (const Section& picture : plan.experiment.pictures) {
@@ -55,6 +66,7 @@ void add_pictures(const Plan& plan, RunStore& store, const std::filesystem::path
       const Picture& drawn = section.figures.emplace_back(std::move(*figure)).picture;
       if (!std::ranges::contains(plan.experiment.sweeps, picture.name, &Section::name))
         write_atomically(stem + ".csv", as_csv(points_table(drawn)));
+      warn_of_missing_curves(drawn, stem);
       for (const std::string& file : files) draw(drawn, file);
     } catch (const Error& error) {
       log_warning(stem + ".svg was not drawn: " + error.what());

@@ -248,7 +248,7 @@ class SweepPlanner {
     if (known.empty()) return;
     const std::string value = scope.text(setting.name);
     if (!std::ranges::contains(known, value))
-      setting.refuse("there is no section [" + setting.name + "." + value + "]; " +
+      setting.refuse("there is no section [" + setting.name + "." + value + "] with a line; " +
                      expected_one_of(value, known));
   }
 

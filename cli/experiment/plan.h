@@ -68,7 +68,7 @@ struct Sweep {
   std::vector<Measure> measures{};
   std::string columns{};      // the axis whose values are the columns of the sweep's table, or empty
   std::vector<Cell> cells{};  // never empty; the last axis changes fastest
-  Keys common{};              // what choose_common_settings() has given to cells
+  Keys common{};              // what choose_common_settings() has given to cells, in words
 };
 
 struct Plan {

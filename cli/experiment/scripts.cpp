@@ -1,6 +1,7 @@
 #include "cli/experiment/scripts.h"
 
 #include <algorithm>
+#include <format>
 #include <nlohmann/json.hpp>
 #include <set>
 
@@ -8,6 +9,7 @@
 #include "cli/experiment/common_settings.h"
 #include "core/error.h"
 #include "core/files.h"
+#include "core/text/text.h"
 
 namespace gossamer::experiment {
 namespace {
@@ -65,7 +67,7 @@ std::vector<std::string> prepare_script(const Keys& keys, const Keys& placement,
   const fs::path log = store.log_folder_of(keys);
   if (!store.has_current_sources(keys)) {
     fs::remove_all(store.folder_of(keys));
-    for (const char* file : {kOutputFile, kSourcesFile, kDivergedFile}) fs::remove(log / file);
+    for (const char* file : {kOutputFile, kSourcesFile}) fs::remove(log / file);
   }
   Keys config = keys;
   std::erase_if(config, [](const auto& entry) { return entry.first == kScriptKey; });
@@ -79,11 +81,14 @@ std::vector<std::string> prepare_script(const Keys& keys, const Keys& placement,
   std::erase_if(config, [](const auto& entry) { return Options::is_guess_key(entry.first); });
   const Options options = store.options_of(keys);
   Keys taken, swept;
+  std::vector<std::string> data;
   for (const auto& [key, value] : config) {
+    if (key.starts_with("data.") && !is_without_effect(key)) data.push_back(std::format("{}={}", key, value));
     if (is_withheld_from_script(key, options.schema())) continue;
     taken[key] = value;
     if (keys.contains(key) && is_swept(key, keys, sweep)) swept[key] = value;
   }
+  if (!data.empty()) taken[kExamplesKey] = joined(data, " ");
   const std::string script = fs::absolute(keys.at(kScriptKey)).string();
   const nlohmann::json run{{"config", config},       {"taken", taken},
                            {"swept", swept},         {"placement", placement},

@@ -9,6 +9,10 @@
 
 namespace gossamer::experiment {
 
+// The setting by which a script's config.ini names its data, since simulate() does not get the settings of
+// data.
+inline constexpr const char* kExamplesKey = "app.examples_of_experiment";
+
 // Returns the scripts that the plan names.
 std::vector<std::string> scripts_of(const Plan& plan);
 

@@ -145,7 +145,7 @@ std::optional<RunOutcome> RunStore::outcome_of(const Keys& keys) {
   if (const auto known = outcomes_.find(folder.path()); known != outcomes_.end()) return known->second;
   if (keys.contains(kScriptKey)) {
     if (!has_current_sources(keys)) return std::nullopt;
-    if (std::error_code ignored; fs::exists(log_folder_of(keys) / kDivergedFile, ignored))
+    if (std::error_code ignored; fs::exists(folder.path() / "diverged", ignored))
       return outcomes_[folder.path()] = RunOutcome{.diverged = true};
   }
   RunSummary summary;

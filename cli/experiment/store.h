@@ -9,11 +9,10 @@
 
 namespace gossamer::experiment {
 
-// Files in a run's log folder. A script leaves the last two: each of its sources as a path and a text, which
-// both end with a zero byte, and a mark that its training has diverged.
+// Files in a run's log folder. A script leaves the second: the path and the text of each of its sources, each
+// ended by a zero byte.
 inline constexpr const char* kOutputFile = "output.txt";
 inline constexpr const char* kSourcesFile = "sources";
-inline constexpr const char* kDivergedFile = "diverged";
 
 // Returns whether a setting changes no result. data.path does not, since the data counts by its content.
 bool is_without_effect(std::string_view key);

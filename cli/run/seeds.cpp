@@ -11,7 +11,7 @@ namespace gossamer {
 std::vector<Options> runs_by_seed(const Options& options) {
   const std::int64_t runs = options.integer("run.seeds");
   if (runs == 1) return {options};
-  if (const std::string& file = options.text("model.file");
+  if (const std::string file(setting_text_or(options, "model.file", ""));
       !file.empty() && options.text("model.initial").empty())
     log_info("run.seeds: all seeds begin with the same weights, those of " + file +
              "; an experiment can give each a file of its own");

@@ -140,9 +140,7 @@ void warn_of_optimizer_resets(const Options& options) {
 
 void warn_of_settings_left_to_loop(const Options& options) {
   if (!is_added(options, "algorithm.name")) return;
-  for (const char* key :
-       {"client.optimizer", "client.momentum", "client.weight_decay", "client.clip_gradients",
-        "client.class_weights", "client.micro_batch_size", "model.label_smoothing"}) {
+  for (const std::string& key : settings_left_to_loop()) {
     if (options.changed(key))
       log_warning(setting_with_value(options, key) +
                   ": has no effect unless the loop reads it from work.options");
@@ -252,6 +250,13 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
   keys.resize(std::min(keys.size(), kMostKeys));
   for (std::string& key : keys) key = setting_with_value(options, key);
   log_warning(finding + "; the likely cause is " + join_as_prose(keys));
+}
+
+const std::vector<std::string>& settings_left_to_loop() {
+  static const std::vector<std::string> keys{
+      "client.optimizer",      "client.momentum",      "client.nesterov",         "client.weight_decay",
+      "client.clip_gradients", "client.class_weights", "client.micro_batch_size", "model.label_smoothing"};
+  return keys;
 }
 
 }  // namespace gossamer

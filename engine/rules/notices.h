@@ -54,4 +54,8 @@ void announce_spent_budget(const Options& options, const RunSummary& summary);
 // Logs the parameters and trust assumptions of secure aggregation, and warns if many rounds will be aborted.
 void announce_secure_sum(const Options& options);
 
+// Returns the settings of the local steps that a user's loop follows only if it reads them, the optimizer
+// first.
+const std::vector<std::string>& settings_left_to_loop();
+
 }  // namespace gossamer

@@ -5,6 +5,7 @@ import functools
 import json
 import logging
 import os
+import re
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -12,6 +13,7 @@ from typing import Any, NamedTuple
 
 from .config import Config, Value, catalogue, parse_app_value, parse_value
 from .errors import ConfigError, FileError, NumberError, RunError, UsageError
+from .interruption import STOPPING
 from .layout import Array
 from .log import logger
 from .model_file import read_model
@@ -86,21 +88,21 @@ def experiment_run() -> ExperimentRun:
     Raises:
         UsageError: No experiment has started it.
     """
-    if (run := _current_run()) is None:
+    if (run := current_run()) is None:
         raise UsageError("no experiment has started this script; name it by `script =` in a variant, and by --script "
                          "in `gossamer experiment run`")
     return run
 
 
 @functools.cache
-def _current_run() -> ExperimentRun | None:
+def current_run() -> ExperimentRun | None:
     folder = os.environ.get(_RUN_VARIABLE)
     return ExperimentRun(Path(folder)) if folder else None
 
 
 def check_swept_settings(config: Mapping[str, Value]) -> None:
     """Raises ConfigError if the script's own settings have replaced one that its experiment varies."""
-    if (run := _current_run()) is None:
+    if (run := current_run()) is None:
         return
     for key, value in _typed(run._order["swept"]).items():
         if config[key] != value:
@@ -111,7 +113,7 @@ def check_swept_settings(config: Mapping[str, Value]) -> None:
 @contextlib.contextmanager
 def within_experiment(config: Config) -> Iterator[Config]:
     """Surrounds simulate(), and yields its settings: the experiment's, if there is one, below the script's own."""
-    if (run := _current_run()) is None:
+    if (run := current_run()) is None:
         yield config
         return
     if run._has_simulated:
@@ -125,12 +127,16 @@ def within_experiment(config: Config) -> Iterator[Config]:
     handler = logging.StreamHandler(sys.stderr)  # in the CLI's form, which the experiment looks for
     handler.setLevel(logging.WARNING)
     handler.setFormatter(logging.Formatter("gossamer: warning: %(message)s"))
+    handler.addFilter(lambda record: record.msg != STOPPING)  # it would stay under the table
     logger.addHandler(handler)
     try:
         yield [run._order["taken"], config, {"run.overwrite": False, **run._order["placement"]}]
     except (NumberError, RunError) as error:
-        if isinstance(error, NumberError) or getattr(error, "reason", "").startswith(NumberError.__name__):
-            (run._folder / "diverged").touch()
+        folder = Path(run._order["placement"]["run.out"])
+        # A RunError names the failure by which its clients were lost.
+        is_numeric = re.search("NumberError|NaN or infinity", f"{type(error).__name__}: {error}")
+        if is_numeric and (folder / "metrics.jsonl").exists():
+            (folder / "diverged").touch()  # the experiment then goes on
         raise
     finally:
         logger.removeHandler(handler)

@@ -8,6 +8,8 @@ from typing import Any
 
 from .log import logger
 
+STOPPING = "stopping with a checkpoint; a second signal stops at once"
+
 _DEFAULTS: dict[int, Any] = {signal.SIGINT: signal.default_int_handler, signal.SIGTERM: signal.SIG_DFL}
 
 
@@ -50,7 +52,7 @@ class Interruption:
         """Calls `stop` once after a signal."""
         if self._signal and not self._has_stopped:
             self._has_stopped = True
-            logger.warning("stopping with a checkpoint; a second signal stops at once")
+            logger.warning(STOPPING)
             stop()
 
     def raise_if_requested(self, folder: object) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 
 def _is_installed(path: Path) -> bool:
-    homes = (sysconfig.get_path("stdlib"), Path(__file__).resolve().parent)
+    homes = (Path(sysconfig.get_path("stdlib")), Path(__file__).resolve().parent)
     return bool({"site-packages", "dist-packages"} & set(path.parts)) or any(map(path.is_relative_to, homes))
 
 

@@ -257,8 +257,8 @@ class Work:
             examples: The weight of the update; by default as given to `join()` or `simulate()`. 0 is `skip()`.
             metrics: Numbers that the server records: `loss` as `train_loss`, and up to 32 others under `metrics`. A
                 value of `None` is left out. A private client sends none.
-            samples: The number of examples processed, counting repeats; by default those of the advised steps or epochs.
-                In a simulation they set the virtual time, if the first update has them.
+            samples: The number of examples processed, counting repeats; by default those of the advised steps or
+                epochs. In a simulation they set the virtual time, if the first update has them.
             weight: The update's weight in the mean, in place of `examples`; 0 is `skip()`.
             mask: Bool arrays by tensor name, or one bool for a whole tensor. Only the marked values of these tensors
                 are sent, and the server averages each value over the clients that have sent it.

@@ -236,8 +236,8 @@ TEST_F(Plot, FaultsAreOneLine) {
       StartsWith("2: --x = rounds: expected one of round, bytes, bytes_up, epsilon, time, wall, samples, "
                  "steps, energy (nearest: round)"));
   EXPECT_THAT(refusal({{run}, {"round"}, {"accuracy"}, svg}), HasSubstr("(nearest: test_accuracy)"));
-  EXPECT_THAT(refusal({{run}, {"round"}, {"test_accuracy"}, root_ / "c.pdf"}),
-              HasSubstr("ends in .html, .svg, .png or .csv"));
+  EXPECT_THAT(refusal({{run}, {"round"}, {"test_accuracy"}, root_ / "c.jpg"}),
+              HasSubstr("ends in .html, .svg, .png, .pdf or .csv"));
   EXPECT_THAT(refusal({{run}, {"round"}, {"epsilon"}, svg}),
               HasSubstr("2: --y = epsilon: none of these runs"));
   EXPECT_THAT(refusal({{root_ / "none"}, {"round"}, {"test_accuracy"}, svg}),

@@ -21,7 +21,14 @@ name = logistic
 [run]
 rounds = 3
 """
-GUESSES = "[guess]\nclient.optimizer = adamw\nadamw.lr = 0.002\nsgd.lr = 0.02\nsgd.momentum = 0.9\nsteps.local_steps = 6\n"
+GUESSES = """
+[guess]
+client.optimizer = adamw
+adamw.lr = 0.002
+sgd.lr = 0.02
+sgd.momentum = 0.9
+steps.local_steps = 6
+"""
 
 
 class Fairness(Experiments):
@@ -37,7 +44,7 @@ class Fairness(Experiments):
         server, ring = self.runs_of(SMALL + "[sweep.main]\neach.topology.name = parameter_server, ring\n")
         self.assertEqual(column_in(server, "samples"), [800] * 3)
         self.assertEqual(column_in(ring, "samples"), [800] * 3)
-        self.assertIn("Chosen for all rows that take it: cohort.fraction = 1", self.notes())
+        self.assertIn("Chosen for all rows that take it: cohort.fraction = 1, in place of 0.5", self.notes())
         self.assertNotIn("differ", self.said)
 
     def test_given_values_stay_and_are_named(self):
@@ -65,11 +72,11 @@ class Fairness(Experiments):
         self.assertEqual((setting_in(sgd, "client.momentum"), setting_in(adamw, "client.lr")), ("0.9", "0.002"))
 
     def test_each_warning_stands_once_also_of_cached_runs(self):
-        text = SMALL.replace("seeds = 1", "seeds = 2") + "[client]\nlocal_steps = 1\n[sweep.main]\neach.client.momentum = 0, 0.5, 0.9\n"
+        text = SMALL + "[sweep.main]\nseeds = 2\nclient.local_steps = 1\neach.client.momentum = 0, 0.5, 0.9\n"
         for _ in range(2):
             self.runs_of(text)
             (warning,) = [note for note in self.notes() if "warning" in note]
-            self.assertRegex(warning, "^A warning of client.momentum = 0.5; client.momentum = 0.9: client.optimizer_state")
+            self.assertRegex(warning, "^A warning of client.momentum = 0.5; client.momentum = 0.9: client.optim")
 
     def test_a_setting_may_depend_on_the_seed(self):
         text = SMALL.replace("seeds = 1", "seeds = 3") + "seed = 4\n[sweep.main]\nclient.local_steps = {seed + 1}\n"
@@ -84,9 +91,17 @@ class Fairness(Experiments):
         self.assertEqual([setting_in(run, key) for key in ("client.lr", "algorithm.fedprox.mu")], ["0.1", "0.01"])
         self.assertRegex(self.said, r"0.01 \(lowest\) +0.1 \(highest\)")
 
+    def test_a_resumed_run_has_the_time_of_its_last_evaluation(self):
+        command = [PROGRAM, "simulate", "-q", "--model.name=logistic", "--data.clients=3", "--server.evaluate=clients",
+                   "--server.checkpoint_every=1", "--run.resume"]
+        for folder, rounds in ("whole", 4), ("cut", 2), ("cut", 4):
+            subprocess.run([*command, f"--run.out={folder}", f"--run.rounds={rounds}"], cwd=self.top, check=True)
+        self.assertEqual(column_in(self.top / "cut", "time_s"), column_in(self.top / "whole", "time_s"))
+
 
 class Paper(Experiments):
-    TEXT = (SMALL.replace("seeds = 1", "seeds = 3") + "[m.a]\nlabel = [50% & $a_b$] \\x~^#{1}<|>\nsearch.client.lr = 0.01, 0.1\n"
+    TEXT = (SMALL.replace("seeds = 1", "seeds = 3") +
+            "[m.a]\nlabel = [50% & $a_b$] \\x~^#{1}<|>\nsearch.client.lr = 0.01, 0.1\n"
             "[m.b]\ncompression.up = one_bit\n[sweep.main]\neach.m = a, b\n[picture.curves]\nof = main\n")
 
     def ticks_of(self, name):
@@ -96,7 +111,8 @@ class Paper(Experiments):
         self.write(self.TEXT + "[picture.split]\nof = main\nshow = partition\n")
         self.table("--out", ".")
         runs, means = rows_in(self.top / "main.csv"), rows_in(self.top / "main-means.csv")
-        self.assertEqual([(row["m"], row["client.lr"], row["seeds"]) for row in means], [("a", "0.1", "3"), ("b", "", "3")])
+        self.assertEqual([(row["m"], row["client.lr"], row["seeds"]) for row in means],
+                         [("a", "0.1", "3"), ("b", "", "3")])
         for row in means:
             values = [float(run["final test_accuracy"]) for run in runs if run["m"] == row["m"]]
             self.assertAlmostEqual(float(row["final test_accuracy mean"]), statistics.mean(values))
@@ -111,11 +127,12 @@ class Paper(Experiments):
 
     def test_ranges_of_axes(self):
         self.write(self.TEXT + "x_range = 100:500\ny_range = 1000%:5000\n")
-        self.table("--out", ".")
+        said = self.call("run", "own.experiment", "--out", ".").stderr
+        self.assertIn("shows no curve, since test accuracy (%) goes from", said)
         ticks = sorted(map(float, self.ticks_of("curves.svg")))
         self.assertEqual((ticks[0], ticks[-1]), (100, 5000))
         run = rows_in(self.top / "main.csv")[0]["folder"]
-        subprocess.run([PROGRAM, "plot", "-q", run, "--y", "test_loss", "--y-range", ":80", "--x-range", "10:20"],
+        subprocess.run([PROGRAM, "plot", "-q", run, "--y", "test_loss", "--y_range", ":80", "--x_range", "10:20"],
                        cwd=self.top, check=True)
         self.assertLessEqual({"10", "20", "80"}, set(self.ticks_of("curve.svg")))
 

@@ -15,6 +15,7 @@ from own_module_test import KEYS, MPIRUN, NOISE, OwnRuns, setUpModule  # noqa: F
 
 SKEWED = "--model.name encoder --data.partition dirichlet --data.alpha 1 --client.batch_size 12"
 WHOLE_BATCHES = f"{SKEWED} --client.batch_size 0 --client.local_steps 4"
+MOON = f"{SKEWED} --algorithm.name moon --client.local_steps 3"
 REPORTS = f"{SKEWED} --algorithm.name reports"
 PRIVATE = f"{NOISE} central --cohort.sampler poisson --app.frozen_norm true"
 
@@ -60,7 +61,8 @@ def by_hand(first, clients, has_moon, has_fedexp):
     net.load_state_dict(first, strict=False)
     shares = [len(y) / sum(len(y) for _, y in clients) for _, y in clients]
     for _ in range(3):
-        lasts = {k: train_by_hand(net, x, y, lasts.get(k, net) if has_moon else None) for k, (x, y) in enumerate(clients)}
+        lasts = {k: train_by_hand(net, x, y, lasts.get(k, net) if has_moon else None)
+                 for k, (x, y) in enumerate(clients)}
         before, trained = net.state_dict(), dict(net.named_parameters())
         updates = [{name: own.state_dict()[name] - before[name] for name in first} for own in lasts.values()]
         mean = {name: sum(share * update[name] for share, update in zip(shares, updates)) for name in first}
@@ -78,6 +80,9 @@ class Methods(OwnRuns):
         arrays = tensors_in(file)
         return [(arrays[f"{k}.x"], arrays[f"{k}.y"]) for k in range(3)]
 
+    def seconds_of(self, keys):
+        return summary_in(self.trained(f"{REPORTS} {keys}"))["time_s"]
+
     def test_fedexp_and_moon_equal_loops_by_hand(self):
         keys = f"{WHOLE_BATCHES} --data.alpha 0.1"
         first = tensors_in(self.trained(f"{keys} --run.rounds 0") / "model.safetensors")
@@ -85,7 +90,8 @@ class Methods(OwnRuns):
         self.assertGreater(len({len(y) for _, y in clients}), 1)
         for has_moon, has_fedexp in (True, False), (False, True), (True, True):
             with self.subTest(moon=has_moon, fedexp=has_fedexp):
-                folder = self.trained(keys + " --algorithm.name moon" * has_moon + " --server.strategy fedexp" * has_fedexp)
+                chosen = " --algorithm.name moon" * has_moon + " --server.strategy fedexp" * has_fedexp
+                folder = self.trained(keys + chosen)
                 ours = tensors_in(folder / "model.safetensors")
                 expected, stretch = by_hand(first, clients, has_moon, has_fedexp)
                 self.assertEqual(stretch > 1.05, has_fedexp, stretch)
@@ -94,11 +100,10 @@ class Methods(OwnRuns):
     def test_states_give_one_model_in_every_way(self):
         for strategy in "fedexp --compression.up int8", "wandering":
             with self.subTest(strategy):
-                self.expect_one_model(f"{SKEWED} --algorithm.name moon --client.local_steps 3 --server.strategy {strategy}")
+                self.expect_one_model(f"{MOON} --server.strategy {strategy}")
 
     def test_a_killed_run_goes_on_with_both_states(self):
-        keys = (f"{SKEWED} --algorithm.name moon --client.local_steps 3 --server.strategy wandering --run.rounds 60 "
-                "--server.checkpoint_every 7")
+        keys = f"{MOON} --server.strategy wandering --run.rounds 60 --server.checkpoint_every 7"
         folder = self.new_path()
         run = self.own(f"simulate {KEYS} {keys} --run.out {folder}", ("env",))
         self.wait_until(lambda: any(folder.glob("checkpoint/*.ckpt")), run)
@@ -125,7 +130,8 @@ class Methods(OwnRuns):
     def test_work_has_steps_and_labels(self):
         clients = self.clients_of(SKEWED)
         sizes = [len(y) for _, y in clients]
-        for keys, steps in ("--client.local_steps 7", [7] * 3), ("--client.local_epochs 2", [2 * math.ceil(n / 8) for n in sizes]):
+        for keys, steps in (("--client.local_steps 7", [7] * 3),
+                            ("--client.local_epochs 2", [2 * math.ceil(n / 8) for n in sizes])):
             folder = self.trained(f"{REPORTS} --client.batch_size 8 {keys}")
             metrics = column_in(folder, "metrics")[0]
             self.assertAlmostEqual(metrics["steps"], np.average(steps, weights=sizes), 5)
@@ -141,9 +147,8 @@ class Methods(OwnRuns):
                     "--privacy.secure_aggregation bonawitz"):
             for keys, seconds in ("--app.batches 1", 2), ("--app.batches 100", 200), ("--app.samples 7", 7):
                 with self.subTest(f"{way} {keys}"):
-                    self.assertAlmostEqual(summary_in(self.trained(f"{REPORTS} {free} {way} {keys}"))["time_s"], 3 * seconds, 3)
-        times = {summary_in(self.trained(f"{REPORTS} {PRIVATE} --app.batches {batches}"))["time_s"] for batches in (1, 100)}
-        self.assertEqual(len(times), 1)
+                    self.assertAlmostEqual(self.seconds_of(f"{free} {way} {keys}"), 3 * seconds, 3)
+        self.assertEqual(self.seconds_of(f"{PRIVATE} --app.batches 100"), self.seconds_of(PRIVATE))
 
     def test_a_private_run_takes_only_rules_that_see_no_client(self):
         folder = self.trained(f"{SKEWED} {PRIVATE} --server.strategy wandering --algorithm.name moon")

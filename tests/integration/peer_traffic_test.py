@@ -80,7 +80,8 @@ class Traffic(Runs):
 
     def test_a_round_counts_the_work_of_peers_that_are_ahead(self):
         (self.top / "speeds.csv").write_text("10\n1000\n1000\n1000\n")
-        keys = f"--topology.name gossip --sync.mode ssp --sync.staleness 3 --network.latency_ms 1 --devices.trace {self.top}/speeds.csv"
+        keys = ("--topology.name gossip --sync.mode ssp --sync.staleness 3 --network.latency_ms 1 "
+                f"--devices.trace {self.top}/speeds.csv")
         samples = column_in(self.run_of(keys, 8), "samples")
         self.assertEqual((samples[0], sum(samples)), (10 + 3 * 4 * 10, 8 * PEERS * 10))
 

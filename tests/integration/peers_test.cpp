@@ -115,7 +115,7 @@ TEST(Peers, DifferencesGoOnFromACheckpoint) {
   EXPECT_EQ(in_two(mpirun(3), folder / "mpi"), simulated);
   const auto straight = run_to_end(simulate, keys + Words{"--run.rounds", "5"}, folder / "straight");
   EXPECT_EQ(simulated.sha, outcome_of(straight).sha);
-  EXPECT_GT(simulated.up, outcome_of(straight).up) << "the copies";
+  EXPECT_EQ(simulated.up, outcome_of(straight).up) << "the copies are control traffic";
 }
 
 TEST(Peers, MpisOwnSumGivesTheRingsModelUpToRounding) {

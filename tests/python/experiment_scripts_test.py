@@ -63,6 +63,10 @@ gossamer.simulate(train, {"w": np.zeros((784, 10), "f4"), "b": np.zeros(10, "f4"
 """
 
 
+def with_config(entries):
+    return SCRIPT.replace('"run.out": "elsewhere"', entries)
+
+
 def records_in(folder):
     return [json.loads(line) for line in (folder / "metrics.jsonl").read_text().splitlines()]
 
@@ -83,9 +87,9 @@ class Scripts(unittest.TestCase):
     def call(self, *flags, code=0, allowed=("--script", "a b/mine.py")):
         (self.top / "starts").write_text("")
         path = f"{self.top / 'bin'}:{os.environ['PATH']}"
-        done = subprocess.run([os.environ["GOSSAMER"], "experiment", "run", "a b/own.experiment", "-q", "--out", "report",
-                               *allowed, *flags], cwd=self.top, capture_output=True, text=True, timeout=240,
-                              env={**os.environ, "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"})
+        done = subprocess.run([os.environ["GOSSAMER"], "experiment", "run", "a b/own.experiment", "-q",
+                               "--out", "report", *allowed, *flags], cwd=self.top, capture_output=True, text=True,
+                              timeout=240, env={**os.environ, "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"})
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         self.starts = len((self.top / "starts").read_text())
         return done.stdout + done.stderr
@@ -114,6 +118,25 @@ class Scripts(unittest.TestCase):
         self.assertNotEqual(self.call(), said)
         self.assertEqual(self.starts, 5)
 
+    def test_a_metric_of_a_script_shares_the_column_and_the_panel_of_its_name(self):
+        more = "[picture.curves]\nof = main\n"
+        self.write({"mine.py": SCRIPT.replace('"ink": run.test.x.sum()', '"f1": 0.25'),
+                    "own.experiment": EXPERIMENT + more})
+        said = self.call("--seeds", "1", "--set", "client.lr=0.1 run.metric=f1 measures=final test_f1")
+        self.assertRegex(said, "mine +0.250")
+        with (self.top / "report/curves.csv").open() as file:
+            self.assertEqual(len({(row["series"], row["y_axis"]) for row in csv.DictReader(file)}), 2)
+        self.assertEqual((self.top / "report/curves.svg").read_text().count("test F1"), 1)
+
+    def test_no_row_takes_guesses_that_a_script_may_ignore(self):
+        self.write({"own.experiment": EXPERIMENT + "[guess.client]\noptimizer = adamw\nclip_gradients = 5\n"})
+        said = self.call("--seeds", "1", "--set", "client.lr=0.1 client.weight_decay=0.01")
+        for words in ("client.optimizer = sgd, in place of adamw", "client.clip_gradients = 0, in place of 5",
+                      "mine.py follows these only if it reads them from work.config: client.weight_decay = 0.01\n"):
+            self.assertIn(words, said)
+        files = self.top.glob("runs/*/*/config.ini")
+        self.assertEqual(sum("data.partition=dirichlet" in file.read_text() for file in files), 1)
+
     def test_a_file_alone_starts_no_code(self):
         for allowed in (), ("--script", "a b/other.py"):
             self.assertIn("add --script a b/mine.py", self.call(code=2, allowed=allowed))
@@ -123,9 +146,10 @@ class Scripts(unittest.TestCase):
     def test_mistakes_of_a_script_are_named(self):
         flags = "--set", "each.method=mine", "--jobs", "1"
         without_examples = "import gossamer, numpy\ngossamer.simulate(print, {'w': numpy.zeros(1)}, examples=[1] * 6)"
-        for script, words in ((SCRIPT.replace('"run.out": "elsewhere"', '"client.lr": 0.5'), "client.lr = 0.5: the experiment varies"),
-                              (SCRIPT.replace('"run.out": "elsewhere"', '"run": {"seed": 9}'), "run.seed = 9: the experiment varies"),
+        for script, words in ((with_config('"client.lr": 0.5'), "client.lr = 0.5: the experiment varies"),
+                              (with_config('"run": {"seed": 9}'), "run.seed = 9: the experiment varies"),
                               (without_examples, "a search must not see the test set"),
+                              (SCRIPT.replace("work.submit(", "{0: work}[work.client == 3].submit("), "KeyError"),
                               ("pass", "has not called gossamer.simulate()"),
                               ("1 / 0", "output.txt: ZeroDivisionError")):
             with self.subTest(words):
@@ -135,9 +159,10 @@ class Scripts(unittest.TestCase):
             gossamer.experiment_run()
 
     def test_other_settings_and_warnings_of_a_script_stand_under_the_table(self):
-        self.write({"mine.py": SCRIPT.replace('"run.out": "elsewhere"', '"run.rounds": 4, "server.status_listen": "127.0.0.1:1"')})
+        self.write({"mine.py": with_config('"run.rounds": 4, "server.status_listen": "127.0.0.1:1"')})
         said = self.call("--seeds", "1", "--set", "client.lr=0.1")
-        for words in "run.rounds differs: 8 (built_in), 4 (mine)", "samples differ 2.0-fold", "A warning of mine: server.status":
+        for words in ("run.rounds differs: 8 (built_in), 4 (mine)", "samples differ 2.0-fold",
+                      "A warning of mine: server.status"):
             self.assertIn(words, said)
 
 

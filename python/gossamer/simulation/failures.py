@@ -1,6 +1,6 @@
 """Collects the failures of simulated clients, and tells a bad client from a bad function."""
 
-from ..errors import RunError
+from ..errors import NumberError, RunError
 from ..log import logger
 from ..run import Failure
 
@@ -43,7 +43,9 @@ class _FailureStreak:
 
 
 class Failures:
-    def __init__(self, clients: int) -> None:
+    def __init__(self, clients: int, forgives_errors: bool = True) -> None:
+        """Without `forgives_errors`, any failure other than a divergence ends the run."""
+        self._forgives_errors = forgives_errors
         self.kept: list[Failure] = []
         self._limit = min(clients, _CLIENTS_IN_A_ROW)
         self._streaks: dict[int, _FailureStreak] = {}
@@ -58,6 +60,8 @@ class Failures:
         streak.has_new_success = streak.has_success = True
 
     def add(self, task: int, failure: Failure, is_private: bool) -> None:
+        if not self._forgives_errors and not failure.reason.startswith(NumberError.__name__):
+            raise ClientError("an experiment does not go on without a client", failure)
         streak = self._streak(task)
         streak.clients.add(failure.client)
         streak.first = streak.first or failure

@@ -11,7 +11,7 @@ from .. import adapters, devices, evaluation
 from ..config import Config
 from ..errors import ConfigError, UsageError
 from ..evaluation import Evaluate, EvaluateClient
-from ..experiment import check_swept_settings
+from ..experiment import check_swept_settings, current_run
 from ..final_states import FinalStates
 from ..handle import Handle
 from ..interruption import Interruption
@@ -83,7 +83,7 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
     settings: list[Any] = [{"server.evaluate": "clients"} if evaluate_client and not evaluate else None, config,
                            placement.settings()]
     functions, evaluates = Functions(train_client, evaluate_client), bool(evaluate or evaluate_client)
-    failures = Failures(len(sizes))
+    failures = Failures(len(sizes), forgives_errors=current_run() is None)
 
     with Interruption() as interruption, Handle("simulate", settings, evaluates, sizes) as handle:
         while (request := handle.next()).task != DECLARE:

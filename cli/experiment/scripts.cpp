@@ -50,8 +50,8 @@ void check_scripts_are_allowed(const Plan& plan, const std::vector<std::string>&
       throw ConfigError(place + "no such file; {here} is the folder of the experiment's file");
     if (std::ranges::none_of(allowed,
                              [&](const fs::path& one) { return fs::equivalent(one, script, ignored); }))
-      throw ConfigError(place + "a file alone starts no code; if you trust the script, add --script " +
-                        script);
+      throw ConfigError(std::format("{}a file alone starts no code; if you trust the script, add --script {}",
+                                    place, script));
   }
 }
 

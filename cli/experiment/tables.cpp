@@ -129,13 +129,13 @@ Row values_of_axes_and_keys(const Cell& cell, const Keys& run, const Row& keys) 
 }
 
 std::string escape_latex(const std::string& text) {
-  static const std::map<char, const char*> kWords{{'\\', "textbackslash"},  {'~', "textasciitilde"},
-                                                  {'^', "textasciicircum"}, {'<', "textless"},
-                                                  {'>', "textgreater"},     {'|', "textbar"}};
+  static const std::map<char, const char*> commands{{'\\', "textbackslash"},  {'~', "textasciitilde"},
+                                                    {'^', "textasciicircum"}, {'<', "textless"},
+                                                    {'>', "textgreater"},     {'|', "textbar"}};
   std::string escaped;
   for (const char c : printable(text)) {
-    if (kWords.contains(c)) {
-      escaped += std::format("\\{}{{}}", kWords.at(c));
+    if (commands.contains(c)) {
+      escaped += std::format("\\{}{{}}", commands.at(c));
     } else if (c == '[' || c == '*') {  // they would continue the line break before a row
       escaped += {'{', c, '}'};
     } else {

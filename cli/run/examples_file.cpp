@@ -1,6 +1,6 @@
 #include "cli/run/examples_file.h"
 
-#include <ATen/ATen.h>
+#include <torch/types.h>
 
 #include <numeric>
 

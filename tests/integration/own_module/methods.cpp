@@ -1,4 +1,6 @@
 // Strategies, and loops that work with them. app.flaw chooses a mistake.
+#include <torch/torch.h>
+
 #include "examples/own_method/fedexp.h"
 #include "examples/own_method/moon.h"
 
@@ -65,7 +67,7 @@ gossamer::StrategyRules planning() {
 
 void add_methods() {
   gossamer::add_model("encoder", [](auto&, const gossamer::Options& options) {
-    const auto net = std::make_shared<Encoder>();
+    auto net = std::make_shared<Encoder>();
     net->norm->train(!gossamer::app_setting(options, "frozen_norm", false));
     return net;
   });

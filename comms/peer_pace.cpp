@@ -22,12 +22,15 @@ PeerPace::PeerPace(const Options& options)
 
 // In a private asynchronous run, a peer may get a quarter more rounds than the mean, plus two for the
 // recorder's delay. A larger lead would need more noise; a smaller one would let slow peers set the pace.
-Round PeerPace::last_round_granted_after(Round version) const noexcept {
+Round PeerPace::rounds_granted_ahead(Round version) const noexcept {
   // Grant one round at a time with backup workers, or a peer that also evaluates would always be late.
   // The second grant has to wait for the sizes in the first reports.
   const bool waits = backups_ > 0 || (scales_updates_ && version == 0);
-  const Round ahead = exchanges_together_ && !waits ? kRoundsAhead : 1;
-  if (has_common_rounds_) return std::min(version + staleness_ + ahead, rounds_);
+  return staleness_ + (exchanges_together_ && !waits ? kRoundsAhead : 1);
+}
+
+Round PeerPace::last_round_granted_after(Round version) const noexcept {
+  if (has_common_rounds_) return std::min(version + rounds_granted_ahead(version), rounds_);
   return is_private_ ? version + 2 + (version + 5) / 4 : version + 1;
 }
 

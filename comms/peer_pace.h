@@ -29,6 +29,8 @@ class PeerPace {
 
   // Returns the last round that a peer may begin once `version` is closed.
   Round last_round_granted_after(Round version) const noexcept;
+  // Under bsp and ssp: how far that lies beyond `version`, unless the run ends before.
+  Round rounds_granted_ahead(Round version) const noexcept;
   Round last_grant() const noexcept { return last_round_granted_after(rounds_ - 1); }
   // Returns how many rounds each peer counts as completed if the run begins or resumes at `version`.
   Round completed_rounds_at(Round version) const noexcept;

@@ -145,7 +145,7 @@ void EventLoop::perform(const Actions& first, Coordinator& coordinator, RunKeepe
 Actions EventLoop::next_after(Commit commit, Coordinator& coordinator, RunKeeper& keeper) {
   has_trained_ = has_trained_ || commit.metrics.clients > 0;
   const std::vector<ClientId> leaving = meter_round(commit, coordinator, keeper);
-  keeper.set_virtual_time(now_);
+  keeper.set_virtual_clocks({now_});
   const auto accuracy = keeper.commit(commit, coordinator);
   if (keeper.end() != nullptr) return {Finish{true, keeper.end()}};
   if (!commit.last && stops_after_ && stops_after_(keeper.last())) return {Finish{true, "signal"}};

@@ -39,6 +39,12 @@ std::string PeerLoop::run(PeerCoordinator& coordinator, RunKeeper& keeper,
   recorder_.emplace(
       options_, coordinator, keeper, [this](ClientId, const Frame& frame) { handle_frame(frame); },
       [this] { return now_; });
+  if (lockstep_ && pace_.max_rounds_ahead() == 0) {
+    restore_clocks(keeper.virtual_clocks(), coordinator.version());
+    recorder_->before_commit = [&] { keeper.set_virtual_clocks(clocks_at_commit(coordinator.version())); };
+  } else {
+    keeper.set_virtual_clocks({});
+  }
   for (const ClientId client : all_clients(options_)) recorder_->join(client);
   perform_queued_actions();
   for (bool stopped = false; !recorder_->end();) {
@@ -51,6 +57,34 @@ std::string PeerLoop::run(PeerCoordinator& coordinator, RunKeeper& keeper,
   }
   if (!recorder_->end()->success) throw RunError(recorder_->end()->reason);
   return recorder_->end()->reason;
+}
+
+std::vector<std::vector<Seconds>*> PeerLoop::clocks_by_peer() {
+  const auto [up, down] = wires_.clocks();
+  return {&ready_, &summing_, up, down};
+}
+
+// Returns the run's time, the number of peers, their clocks, and the times of the grants of later rounds.
+std::vector<Seconds> PeerLoop::clocks_at_commit(Round version) {
+  // A run that stops or ends makes no further grants, but its resumption needs their times.
+  for (Round round = version + 1; round <= version + pace_.rounds_granted_ahead(version); ++round)
+    granted_.try_emplace(round, now_);
+  std::vector<Seconds> clocks{now_, static_cast<Seconds>(ready_.size())};
+  for (const std::vector<Seconds>* part : clocks_by_peer()) clocks.append_range(*part);
+  for (Round round = version + 1; granted_.contains(round); ++round) clocks.push_back(granted_.at(round));
+  return clocks;
+}
+
+void PeerLoop::restore_clocks(std::span<const Seconds> clocks, Round version) {
+  const std::size_t peers = ready_.size();
+  if (clocks.size() < 2 + clocks_by_peer().size() * peers || clocks[1] != static_cast<Seconds>(peers)) return;
+  clocks = clocks.subspan(2);
+  for (std::vector<Seconds>* part : clocks_by_peer()) {
+    part->assign_range(clocks.first(peers));
+    clocks = clocks.subspan(peers);
+  }
+  summed_[version] = summing_;
+  for (const Seconds time : clocks) granted_[++version] = time;
 }
 
 void PeerLoop::handle_frame(const Frame& frame) {

@@ -33,6 +33,10 @@ class PeerLoop {
   const PeerModel& model_of(ClientId client) const { return protocol_.model_of(client); }
 
  private:
+  // Lockstep peers end a round at different times, and go on from these if the run is resumed.
+  std::vector<std::vector<Seconds>*> clocks_by_peer();
+  std::vector<Seconds> clocks_at_commit(Round version);
+  void restore_clocks(std::span<const Seconds> clocks, Round version);
   void handle_frame(const Frame& frame);
   void queue_actions(PeerProtocol::Actions actions);
   void perform_queued_actions();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <span>
 #include <vector>
 
@@ -34,6 +35,8 @@ class PeerWires {
   void gather(const Topology& topology, std::size_t count, Round round, std::span<Seconds> at);
   // The same for a collective of messages, as if all were equally long.
   void pass(const RoutedMessages& collective, Round round, std::span<Seconds> at);
+  // When each peer's link is free again, up and down.
+  std::array<std::vector<Seconds>*, 2> clocks() { return {&up_free_, &down_free_}; }
 
  private:
   struct Transfer {

@@ -16,6 +16,7 @@
 #include "core/run_folder.h"
 #include "core/settings/config_file.h"
 #include "core/settings/key_scope.h"
+#include "core/settings/sync_kind.h"
 #include "datasets/data_options.h"
 
 namespace gossamer::experiment {
@@ -181,8 +182,11 @@ double RunStore::value_of(const Keys& keys, const Measure& measure) {
 }
 
 // With sync.pull = on_request, resuming would change the result: checkpoints lack the clients' own models.
+// Nor do they have the work under way of peers that do not wait for each other.
 bool RunStore::must_start_over(const Keys& keys) {
-  return resolved_setting(keys, "sync.pull") == "on_request";
+  return resolved_setting(keys, "sync.pull") == "on_request" ||
+         (kind_of_topology(resolved_setting(keys, "topology.name")) != TopologyKind::server &&
+          kind_of_sync(resolved_setting(keys, "sync.mode")) != SyncKind::lockstep);
 }
 
 }  // namespace gossamer::experiment

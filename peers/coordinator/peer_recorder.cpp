@@ -186,6 +186,7 @@ void PeerRecorder::perform(PeerActions actions) {
       if (const auto* commit = std::get_if<Commit>(&action)) {
         if (!coordinator_.evaluates()) skip_evaluation(commit->metrics.round);
         if (!coordinator_.can_save()) keeper_.skip_checkpoint(commit->metrics.round);
+        if (before_commit) before_commit();
         const auto accuracy = keeper_.commit(*commit, coordinator_);
         if (ExtraCheckpoints* const extra = keeper_.extra_checkpoints())
           plan_checkpoints(*extra, coordinator_);

@@ -19,6 +19,8 @@ class PeerRecorder {
   PeerRecorder(const Options& options, PeerCoordinator& coordinator, RunKeeper& keeper, Send send,
                std::function<Seconds()> now);
 
+  std::function<void()> before_commit;  // optional
+
   void join(ClientId client);
   void leave(ClientId client, const std::string& reason);
   // Sends these peers the model of this version. Replaces join() with topology.min_peers.

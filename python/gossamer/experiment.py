@@ -130,7 +130,7 @@ def within_experiment(config: Config) -> Iterator[Config]:
     handler.addFilter(lambda record: record.msg != STOPPING)  # it would stay under the table
     logger.addHandler(handler)
     try:
-        yield [run._order["taken"], config, {"run.overwrite": False, **run._order["placement"]}]
+        yield [run._order["taken"], config, {"run.overwrite": False, "run.resume": False}, run._order["placement"]]
     except (NumberError, RunError) as error:
         folder = Path(run._order["placement"]["run.out"])
         # A RunError names the failure by which its clients were lost.

@@ -27,7 +27,7 @@ namespace {
 // A larger best model is written as soon as it is not the newest, to free its memory.
 constexpr std::size_t kMostKeptFloats = 4'000'000;
 constexpr const char* kBestSection = "best/model";
-constexpr const char* kTimeSection = "virtual time";
+constexpr const char* kClocksSection = "virtual clocks";
 // More scores of several classes would slow the rounds of a small model down; the summary always has them.
 constexpr std::size_t kMostScoresPerRound = 20'000;
 
@@ -314,7 +314,7 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
   subject.restore(reader);
   begin_privacy(true, {*round, reader.has("ledger") ? reader.pod<std::uint64_t>("ledger") : 0}, journaled);
   recorder_ = RunRecorder::resume(folder_.metrics(), target_of(options_), reader.text("history"));
-  if (is_simulated() && reader.has(kTimeSection)) virtual_time_ = reader.pod<Seconds>(kTimeSection);
+  if (is_simulated() && reader.has(kClocksSection)) clocks_.assign_range(reader.array<Seconds>(kClocksSection));
   best_round_.restore(reader, *recorder_);
   if (reader.has(kBestSection) && best_round_.best().round > 0)
     best_ = std::make_shared<Parameters>(Parameters{nullptr, reader.read_floats(kBestSection)});
@@ -433,7 +433,7 @@ void RunKeeper::checkpoint(VersionedModel& subject, std::uint64_t client_files) 
   CheckpointWriter writer;
   writer.add_pod("config", options_.digest());
   writer.add_text("history", recorder_->state());
-  if (virtual_time_) writer.add_pod(kTimeSection, *virtual_time_);
+  if (!clocks_.empty()) writer.add_array(kClocksSection, std::span<const Seconds>(clocks_));
   best_round_.save(writer);
   if (best_) writer.add_floats(kBestSection, best_->values);
   subject.save(writer);

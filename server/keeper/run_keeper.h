@@ -98,9 +98,11 @@ class RunKeeper {
   void note(const Scaled& scaled) const;
 
   // What the earlier parts of a resumed run have used of the driver's clock.
-  Seconds time_offset() const noexcept { return virtual_time_.value_or(recorder_->time_s()); }
-  // Notes the virtual time of the next commit. After an evaluation at the clients it is later than the round's.
-  void set_virtual_time(Seconds now) noexcept { virtual_time_ = now; }
+  Seconds time_offset() const noexcept { return clocks_.empty() ? recorder_->time_s() : clocks_.front(); }
+  // A simulation's clocks at its last commit, which checkpoints keep. The first is the run's: after an evaluation
+  // at the clients it is later than the round's time. Empty if unknown.
+  const std::vector<Seconds>& virtual_clocks() const noexcept { return clocks_; }
+  void set_virtual_clocks(std::vector<Seconds> clocks) noexcept { clocks_ = std::move(clocks); }
   void work_begins();
   // The driver tells it of the processes that train, and passes their notes on.
   const std::shared_ptr<TimeBook>& times() const noexcept { return times_; }
@@ -175,7 +177,7 @@ class RunKeeper {
   RunFolder folder_;
   RunServices services_;
   std::string clock_;
-  std::optional<Seconds> virtual_time_;
+  std::vector<Seconds> clocks_;
   ProgressPrinter& progress_;
   RunCheckpoints checkpoints_;
   std::optional<RunPrivacy> privacy_;

@@ -78,6 +78,16 @@ class Traffic(Runs):
         # Each peer gets its state, and the public copies of its two neighbours.
         self.assertGreater(column_in(cut, "bytes_control")[5], (3 + 2) * PEERS * MODEL_BYTES)
 
+    def test_unequal_peers_keep_their_clocks(self):
+        for way in ("--topology.name ring", "--topology.name ring --algorithm.name sync_sgd", GOSSIP,
+                    "--topology.name gossip --topology.gossip.overlap true",
+                    "--topology.name all_to_all --compression.up one_bit"):
+            with self.subTest(way):
+                keys = f"{way} --devices.distribution exponential --devices.drawn round --server.checkpoint_every 1"
+                whole, cut = self.run_of(keys, 9), self.run_of(keys, 4)
+                self.run_of(f"{keys} --run.resume", 9, cut)
+                self.assertEqual(column_in(cut, "time_s"), column_in(whole, "time_s"))
+
     def test_a_round_counts_the_work_of_peers_that_are_ahead(self):
         (self.top / "speeds.csv").write_text("10\n1000\n1000\n1000\n")
         keys = ("--topology.name gossip --sync.mode ssp --sync.staleness 3 --network.latency_ms 1 "

@@ -112,10 +112,10 @@ Federation::Federation(const CommandLine& line)
 
 Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line) {
   at::set_num_threads(1);
-  const RunsIn place = line.command == "simulate"                             ? RunsIn::simulation
-                       : line.command == "train"                              ? RunsIn::mpi
-                       : line.command == "server" || line.command == "client" ? RunsIn::zmq
-                                                                              : RunsIn::anywhere;
+  place = line.command == "simulate"                             ? RunsIn::simulation
+          : line.command == "train"                              ? RunsIn::mpi
+          : line.command == "server" || line.command == "client" ? RunsIn::zmq
+                                                                 : RunsIn::anywhere;
   if (place == RunsIn::anywhere) check_settled(options);
   if (line.command == "client") {  // clients are sent the server's
     initial_of_site = options.text("model.initial");

@@ -146,8 +146,8 @@ std::string key_scopes(const OptionSchema& schema) {
          keys_that(schema, [](const OptionSpec& spec) { return scope_of(spec) == Scope::by_default; }) +
          "Each process has its own values of these, which are never sent:\n\n" +
          keys_that(schema, [](const OptionSpec& spec) { return scope_of(spec) == Scope::site; }) +
-         "### Local settings\n\nThese may change when a run is resumed; all other settings must stay the "
-         "same.\n\n" +
+         "### Local settings\n\nThese may change when a run is resumed. Of the others, only those of its "
+         "[course](resuming.md#change-the-course) may.\n\n" +
          keys_that(schema, [](const OptionSpec& spec) { return !is_in_digest(spec); });
 }
 

@@ -139,6 +139,20 @@ std::string x_axis_script(const Panel& panel) {
          ":" + shortest(to) + "]\n";
 }
 
+// The lines are arrows without heads. Labels 1 and 2 are taken.
+constexpr std::size_t kFirstMarkLabel = 3;
+
+std::string marks_script(const Panel& panel, ImageFormat format) {
+  std::string script;
+  for (std::size_t i = 0; i < panel.marks.size(); ++i) {
+    const std::string x = shortest(panel.marks[i].x);
+    script += "set arrow from " + x + ", graph 0 to " + x + ", graph 1 nohead lw 1.2 dt '-' lc rgb '#777777'\n" +
+              "set label " + std::to_string(kFirstMarkLabel + i) + ' ' + gnuplot_text(panel.marks[i].label, format) +
+              " at " + x + ", graph 0.5 center rotate by 90 offset 0.9,0 font ',11' textcolor rgb '#555555'\n";
+  }
+  return script;
+}
+
 std::string panel_script(const Picture& picture, const Canvas& canvas, std::size_t index) {
   const Panel& panel = picture.panels[index];
   const double left = static_cast<double>(index % picture.columns) * canvas.panel_width;
@@ -186,7 +200,8 @@ std::string panel_script(const Picture& picture, const Canvas& canvas, std::size
            "set yrange [0:1]\nset label 1 'no data' at graph 0.5,0.5 center textcolor rgb '#777777'\n"
            "plot NaN notitle\nunset label 1\n";
   }
-  return script + curves + "\n";
+  return script + marks_script(panel, canvas.format) + curves + "\nunset arrow\nunset for [i=" +
+         std::to_string(kFirstMarkLabel) + ':' + std::to_string(kFirstMarkLabel + panel.marks.size()) + "] label i\n";
 }
 
 // Drawn here, column by column: how many columns gnuplot's own takes follows from its guess at letters'

@@ -27,6 +27,12 @@ struct Curve {
   std::vector<Range> band{};  // shaded behind it
 };
 
+// A vertical line through a panel.
+struct Mark {
+  double x;
+  std::string label;
+};
+
 struct Panel {
   std::string x_label;
   std::string y_label;
@@ -38,6 +44,7 @@ struct Panel {
   std::vector<double> x_ticks{};  // ascending; if there are some, the axis spans them
   std::string title{};
   std::optional<std::pair<double, double>> x_range{};  // else the axis follows from x_max and the curves
+  std::vector<Mark> marks{};
 };
 
 // Returns the ends of a panel's x axis.

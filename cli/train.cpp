@@ -32,6 +32,7 @@
 #include "core/errors/run_ended.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/course.h"
 #include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
 #include "engine/defaults/defaults.h"
@@ -256,6 +257,18 @@ void check_same_additions(const Options& options, const MpiSession& session) {
                       ", unlike rank 0; start one executable with the same settings on all ranks");
 }
 
+// A rank learns from the run's folder which changes earlier calls have made.
+void check_same_course(const Options& options, const MpiSession& session) {
+  std::string own = options.raw(kReplacedCompressorKey);
+  for (const OptionSpec& spec : options.schema().specs()) {
+    if (course_part_of(spec.key) && options.applies(spec)) own += '\n' + options.raw(spec.key);
+  }
+  if (!is_as_at_first_rank(checksum_of(own), session))
+    throw ConfigError(
+        "run.resume = true: this rank has another rate, schedule, batch, round or compressor than rank 0; all "
+        "ranks need to see the run's folder");
+}
+
 // Ranks divide one data set, so most rows of a rank's own file would be left out.
 void check_same_data(const Federation& federation, const MpiSession& session) {
   if (is_as_at_first_rank(federation.data->source().checksum.value_or(0), session)) return;
@@ -281,6 +294,7 @@ int run_rank(CommandLine line, MpiSession& session) {
   });
   Federation& federation = *made;
   if (line.dry_run) return session.rank() == 0 ? print_plan(federation) : 0;
+  if (federation.options.flag("run.resume")) check_same_course(federation.options, session);
   if (federation.options.flag("data.own") || is_added(federation.options, "data.dataset"))
     check_same_data(federation, session);
   if (is_pipelined(federation.options)) {

@@ -75,6 +75,7 @@ void train_peers(Federation& federation, MpiSession& session) {
   PeerCoordinator coordinator(options, federation.initial);
   federation.evaluate_by([&](const Parameters& model) { return evaluation.evaluate(model.values); });
   Driving driving;
+  driving.examples_of_peers = federation.examples_of_clients();
   driving.drive = [&](RunKeeper& keeper) {
     const auto start = std::chrono::steady_clock::now();
     const Seconds offset = keeper.time_offset();

@@ -6,6 +6,7 @@ gossamer_library(gossamer_compression
           sparse_floats.cpp sparse_indices.cpp summed_form.cpp tensor_ways.cpp threshold.cpp top_k.cpp travelling_part.cpp ${kernels}
           pruning/mask_code.cpp pruning/packing.cpp pruning/prunable.cpp structured_updates.cpp narrow_models.cpp
           nearest_ternary.cpp one_bit_matrix.cpp sparse_signs.cpp partial_update.cpp qsgd_schedule.cpp state_migration.cpp
+          replaced_residual.cpp
   LINKS gossamer_core PACKAGES PkgConfig::HWY)
 
 set(bench_links gossamer_compression)

@@ -71,6 +71,7 @@ class AnyOf final : public Compressor {
 
   CompressorTraits traits() const noexcept override { return {.telescopes = true}; }
   std::size_t state_floats() const override { return floats_; }
+  std::vector<StatePiece> state_pieces() const override { return {{0, floats_, 0, floats_}}; }
   std::size_t choices() const noexcept override { return methods_.size(); }
 
   Compressed compress(SharedFloats values, std::span<float> residual, MessageContext context,

@@ -41,6 +41,7 @@ set(sources
   metrics/named_metrics.cpp
   tensors/tensor_type.cpp
   settings/config_file.cpp
+  settings/course.cpp
   settings/stored_values.cpp
   settings/listing.cpp
   tensors/value_range.cpp

@@ -10,6 +10,7 @@
 #include "core/metrics/metrics.h"
 #include "core/resumed_folder.h"
 #include "core/settings/config_file.h"
+#include "core/settings/course.h"
 #include "core/settings/run_kind.h"
 #include "core/system/folder_lock.h"
 
@@ -56,6 +57,7 @@ void delete_earlier_run(const RunFolder& folder) {
                     folder.privacy_ledger(),
                     folder.best_model(),
                     folder.journal(),
+                    folder.path() / kChangesFile,
                     folder.path() / "data.passes",
                     folder.path() / "tensors.checksum",
                     folder.path() / "sent_models.jsonl",

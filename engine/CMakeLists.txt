@@ -12,7 +12,7 @@ set(sources
 
   settings/given_settings.cpp settings/foreign_loop.cpp settings/schema.cpp fleet/second_link.cpp
   settings/adoption.cpp coordinators.cpp fleet/emulated_network.cpp settings/limits.cpp plan.cpp run.cpp simulate.cpp site/site_privacy.cpp
-  finished_run.cpp
+  finished_run.cpp changed_course.cpp defaults/changed_course.cpp settings/given_course.cpp
   tensors/tensor_file.cpp tensors/tensor_server.cpp stages/pipeline_run.cpp)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources fleet/key_folder.cpp fleet/second_server.cpp fleet/security.cpp serve.cpp fleet/server_connection.cpp)

@@ -9,6 +9,7 @@
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/resumed_folder.h"
+#include "core/settings/course.h"
 #include "core/settings/stored_values.h"
 #include "engine/tensors/tensor_file.h"
 #include "server/keeper/changed_keys.h"
@@ -26,11 +27,18 @@ bool asks_for_more(const Options& options, const RunSummary& summary) {
   });
 }
 
-bool has_same_configuration(const Options& options, const RunFolder& folder) {
-  const std::optional<Round> round = latest_checkpoint(folder.checkpoint_dir());
-  if (!round) return !has_changed_keys(options, folder);
-  return CheckpointReader(checkpoint_path(folder.checkpoint_dir(), *round)).pod<std::uint64_t>("config") ==
-         options.digest();
+void check_same_configuration(const Options& options, const RunFolder& folder) {
+  std::optional<CheckpointReader> checkpoint;
+  if (const std::optional<Round> round = latest_checkpoint(folder.checkpoint_dir()))
+    checkpoint.emplace(checkpoint_path(folder.checkpoint_dir(), *round));
+  const auto changed =
+      keys_changed_since(options, stored_identity(folder, checkpoint ? &*checkpoint : nullptr));
+  if (checkpoint ? has_identity_of(options, *checkpoint) : changed.empty()) return;
+  const bool is_of_course =
+      std::ranges::all_of(changed, [](const ChangedKey& one) { return course_part_of(one.key).has_value(); });
+  throw ConfigError(refusal_to_resume(
+      options, folder, changed,
+      is_of_course ? "it has finished, so a change of its course needs more run.rounds" : ""));
 }
 
 }  // namespace
@@ -43,7 +51,7 @@ std::optional<RunSummary> summary_of_repeated_run(const Options& options, const 
   std::optional<RunSummary> summary = summary_of_finished_run(folder);
   if (summary && exists(described) && (saved.empty() || saved.front() <= summary->rounds) &&
       !asks_for_more(options, *summary)) {
-    if (!has_same_configuration(options, folder)) throw ConfigError(refusal_to_resume(options, folder));
+    check_same_configuration(options, folder);
     return summary;
   }
   // A model without a summary may be a finished one too: continuing a run removes its summary.

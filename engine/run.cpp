@@ -13,6 +13,7 @@
 #include "core/optimizers/learning_rate.h"
 #include "core/settings/line_search.h"
 #include "core/settings/run_kind.h"
+#include "engine/changed_course.h"
 #include "engine/coordinators.h"
 #include "engine/finished_run.h"
 #include "engine/fleet/second_link.h"
@@ -36,7 +37,8 @@ RunServices with_host_callbacks(RunServices services, const RunSetup& setup, Run
   // The learning rate of a user's loop is unknown unless the settings give one.
   const LearningRate rate(setup.options);
   const bool is_known =
-      !setup.options.flag("server.tensors_only") || setup.options.chosen("client.lr") || !rate.is_constant();
+      !setup.options.flag("server.tensors_only") || setup.options.changed("client.lr") ||
+      setup.options.find_input("client.lr") != nullptr || !rate.is_constant();
   if (is_known && !has_line_search(setup.options))
     services.learning_rate = [rate](Round round) { return rate.at(round); };
   services.spent = setup.spent;
@@ -113,6 +115,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   if (setup.initial) warn_if_nothing_is_compressed(options, *setup.initial->layout);
   if (setup.initial && options.flag("server.tensors_only"))
     record_or_check_layout(options, folder, *setup.initial->layout);
+  if (!finished) change_course(setup, folder, driving.examples_of_peers);
   const std::string untrained = driving.clock == "virtual" ? "" : initial_hash_under_dp_sgd(setup);
   auto final_model = finished && setup.initial ? read_final_model(folder, *setup.initial) : nullptr;
   driving.services.checkpoint_bytes = [of_clients = std::move(driving.services.checkpoint_bytes),
@@ -142,8 +145,10 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     restore_from(*checkpoint, setup, driving, &keeper.folder());
   }
   const bool is_repeated = keeper.repeated().has_value();
-  if (options.flag("run.resume") && !is_repeated)
+  if (options.flag("run.resume") && !is_repeated) {
     announce_resumption(keeper.folder(), resumed, driving.journaled);
+    announce_changes(keeper.folder());
+  }
   if (options.integer("data.first_clients") > 0 && are_peers(options))
     log_info("run.resume: the run began with " + options.raw("data.first_clients") +
              " peers and goes on with " + options.raw("data.clients") +

@@ -20,6 +20,7 @@ struct Driving {
   // services come from the RunSetup.
   RunServices services;
   std::function<void(const CheckpointReader&)> restore_clients;  // empty if this process holds no clients
+  std::function<std::int64_t(ClientId)> examples_of_peers;       // empty with a server
   bool journaled = false;                                        // see RunKeeper::resume()
 };
 

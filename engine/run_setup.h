@@ -15,6 +15,7 @@
 #include "core/metrics/spent_epsilons.h"
 #include "core/options.h"
 #include "core/run_folder.h"
+#include "engine/rules/combinations.h"
 
 namespace gossamer {
 
@@ -73,6 +74,7 @@ struct RunSetup {
   std::function<void(const RunFolder&)> opened{};
   // Called with the total epsilon of the privacy ledger, before `opened` and before each noisy release.
   std::function<void(double epsilon)> spent{};
+  RunsIn place = RunsIn::zmq;
 };
 
 }  // namespace gossamer

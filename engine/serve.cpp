@@ -42,7 +42,7 @@ namespace {
 
 // Returns the journal's digest. It is inverted for methods whose updates earlier versions encoded
 // differently, since their journals would replay as rounds without an update.
-std::uint64_t journal_digest(const Options& options) {
+std::uint64_t journal_digest(const Options& options, std::uint64_t first_digest) {
   const std::string& up = options.text("compression.up");
   const auto is_shrunk = [&](const char* method) {
     return (up == method || compresses_with(options, UpdateMethod::automatic)) &&
@@ -52,7 +52,7 @@ std::uint64_t journal_digest(const Options& options) {
   // Add the number of sites if it has changed, since the journal's events would then replay with other
   // cohorts.
   const std::int64_t sites = options.integer("data.first_clients") > 0 ? options.integer("data.clients") : 0;
-  return (is_newer ? ~options.digest() : options.digest()) + static_cast<std::uint64_t>(sites);
+  return (is_newer ? ~first_digest : first_digest) + static_cast<std::uint64_t>(sites);
 }
 
 constexpr std::chrono::seconds kShutdownWait{20};  // how long the run's end waits for clients that hang
@@ -252,8 +252,8 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
   driving.drive = [&](RunKeeper& keeper) {
     model = [&] { return current_model(*coordinator, keeper); };
     if (keeps_journal(options))
-      journal.emplace(kept.journal(), journal_digest(options), coordinator->version(), keeper.ledger_bytes(),
-                      options.integer("server.shards"));
+      journal.emplace(kept.journal(), journal_digest(options, keeper.first_digest()), coordinator->version(),
+                      keeper.ledger_bytes(), options.integer("server.shards"));
     if (journal && !setup.coordinator) journal->leave_updates_on_disk();
     const auto drive = [&] {
       return driver.run(*coordinator, keeper, setup.stop_requested, journal ? &*journal : nullptr);

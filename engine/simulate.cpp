@@ -99,6 +99,7 @@ RunResult simulate(RunSetup& setup, RunFolder folder, VirtualPeers& peers, Clien
   PeerCoordinator coordinator(setup.options, setup.initial);
   Driving driving;
   driving.clock = "virtual";
+  driving.examples_of_peers = std::bind_front(&VirtualPeers::examples, &peers);
   if (states != nullptr) {
     driving.services.spilled_bytes = [&] { return states->spilled_bytes(); };
     set_client_saver(*states, driving);

@@ -3,7 +3,7 @@ set(sources
   coordinator/peer_checkpoints.cpp coordinator/synchronous_rounds.cpp coordinator/asynchronous_rounds.cpp gossip/peer_gossip.cpp peer_model.cpp
   peer_protocol.cpp coordinator/peer_recorder.cpp peer_registration.cpp gossip/public_copies.cpp means/shared_scaler_mean.cpp
   coordinator/gossip_links.cpp coordinator/state_budget.cpp
-  gossip/edge_references.cpp gossip/update_scales.cpp stale_rounds.cpp peer_search.cpp peer_state.cpp
+  gossip/edge_references.cpp gossip/update_scales.cpp stale_rounds.cpp peer_search.cpp peer_state.cpp changed_peers.cpp
   means/gathered_residuals.cpp means/gradient_buckets.cpp means/stripes.cpp means/summed_mean.cpp
   elastic/earlier_rounds.cpp elastic/elastic_all_reduce.cpp elastic/leader.cpp
   elastic/member.cpp elastic/membership.cpp elastic/membership_host.cpp elastic/quorum.cpp

@@ -343,7 +343,8 @@ Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model
   const std::size_t of_trainer = exchanges_gradients_ || more.empty() ? more.size() : optimizer_floats_;
   std::span<const float> kept = more.first(more.size() - of_trainer);
   auto restored = read_floats(model, values, search_ ? floats_ : values.size());
-  if (restored && !kept.empty() && !peer.residual.empty()) {
+  // After a change of the compressor, only the reference is there.
+  if (restored && kept.size() > (has_references_ ? floats_ : 0) && !peer.residual.empty()) {
     if (kept.size() < 2 * floats_) return malformed("a model without the residual of its peer");
     std::ranges::copy(kept.last(floats_), peer.residual.begin());
     kept = kept.first(kept.size() - floats_);

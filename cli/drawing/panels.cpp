@@ -8,6 +8,8 @@
 #include <set>
 #include <utility>
 
+#include "core/settings/course.h"
+
 namespace gossamer {
 namespace {
 
@@ -94,6 +96,26 @@ Curve mean_curve(const Repeats& runs, const PlotField& x, const PlotField& y, st
   return curve;
 }
 
+// Against rounds, a mark names one setting of those that changed together, and counts the others.
+std::vector<Mark> marks_of_changes(const PlottedRun& run, const PlotField& x) {
+  std::map<Round, std::vector<SettingChange>> by_round;
+  for (SettingChange& change : read_changes(run.folder)) {
+    if (course_part_of(change.setting)) by_round[change.after_round].push_back(std::move(change));
+  }
+  std::vector<Mark> marks;
+  const PlotField::Values xs = x.values(run);
+  for (const auto& [metrics, at] : std::views::zip(run.rounds, xs)) {
+    const auto found = by_round.find(metrics.round);
+    if (found == by_round.end() || !at) continue;
+    const SettingChange& first = found->second.front();
+    const std::size_t others = found->second.size() - 1;
+    const std::string label = first.setting.substr(first.setting.starts_with("client.") ? 7 : 0) + " = " +
+                              first.value + (others > 0 ? ", " + std::to_string(others) + " more" : "");
+    marks.push_back({*at, x.name == "round" ? label : ""});
+  }
+  return marks;
+}
+
 void flatten_to_last_value(Curve& curve, double from, double to) {
   if (curve.points.empty()) return;
   const double level = curve.points.back().y;
@@ -178,7 +200,7 @@ void append_mean_point(Curve& curve, double x, const std::vector<double>& values
 }
 
 Panel panel_of_curves(std::vector<Curve> curves, const std::string& x_label, PlotUnit x_unit,
-                      const std::string& y_label, PlotUnit y_unit) {
+                      const std::string& y_label, PlotUnit y_unit, std::vector<Mark> marks) {
   Point largest{0, 0};
   for (const Curve& curve : curves) {
     for (const Point& point : curve.points)
@@ -194,6 +216,8 @@ Panel panel_of_curves(std::vector<Curve> curves, const std::string& x_label, Plo
   }
   Panel panel;
   panel.curves = std::move(curves);
+  for (Mark& mark : marks) mark.x /= x.divisor;
+  panel.marks = std::move(marks);
   panel.x_label = x.append_to_label(x_label);
   panel.y_label = y.append_to_label(y_label);
   panel.x_max = largest.x > 0 ? largest.x / x.divisor : 1;
@@ -220,7 +244,9 @@ Panel panel_of_runs(const std::vector<Repeats>& series, const PlotField& x, cons
     curves[i] = mean_curve(series[i / ys.size()], x_field("round"), ys[i % ys.size()], i);
     flatten_to_last_value(curves[i], least, largest);
   }
-  return panel_of_curves(std::move(curves), x_label_of(x, series), x.unit, y_label, ys.front().unit);
+  const bool is_single = series.size() == 1 && series.front().size() == 1;
+  return panel_of_curves(std::move(curves), x_label_of(x, series), x.unit, y_label, ys.front().unit,
+                         is_single ? marks_of_changes(series.front().front(), x) : std::vector<Mark>());
 }
 
 }  // namespace gossamer

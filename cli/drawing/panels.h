@@ -20,10 +20,11 @@ std::pair<double, double> y_extent(const std::vector<Curve>& curves, double shar
 
 // Returns a panel with readable units and ranges, for curves that are in the units of metrics.jsonl.
 Panel panel_of_curves(std::vector<Curve> curves, const std::string& x_label, PlotUnit x_unit,
-                      const std::string& y_label, PlotUnit y_unit);
+                      const std::string& y_label, PlotUnit y_unit, std::vector<Mark> marks = {});
 
 // Returns a panel with a curve per series and y, styled in that order. A mean covers the rounds that all its
 // runs have. A series without x (a run without privacy against epsilon) is a level line at its last value.
+// A single run has marks where it changed its course.
 Panel panel_of_runs(const std::vector<Repeats>& series, const PlotField& x, const std::vector<PlotField>& ys,
                     const std::string& y_label);
 

@@ -5,6 +5,7 @@
 
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
+#include "engine/settings/given_course.h"
 
 namespace gossamer {
 
@@ -28,6 +29,7 @@ std::vector<Options> runs_by_seed(const Options& options) {
     while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
     if (!folder.empty()) one.set("run.out", folder + ending);
     one.set_input("run.name", options.text("run.name") + ending);
+    keep_given_course(one, {});
     all.push_back(std::move(one));
   }
   return all;

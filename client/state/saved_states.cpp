@@ -1,12 +1,13 @@
 #include "client/state/saved_states.h"
 
 #include <algorithm>
-#include <numeric>
+#include <ranges>
 #include <set>
 
 #include "client/trainers/rules/training_rules.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
+#include "core/settings/course.h"
 #include "core/settings/run_kind.h"
 
 namespace gossamer {
@@ -34,7 +35,7 @@ void restore_missing_states(const CheckpointReader& file, std::set<ClientId>& mi
 }  // namespace
 
 bool clients_keep_state(const Options& options) {
-  return trainer_keeps_state(options) || keeps_state(options);
+  return trainer_keeps_state(options) || keeps_state(options) || has_replaced_compressor(options);
 }
 
 void save_rank_states(const std::filesystem::path& folder, Round round, std::span<const ClientId> clients,
@@ -48,29 +49,41 @@ void save_rank_states(const std::filesystem::path& folder, Round round, std::spa
 std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round round,
                                      std::span<const ClientId> clients, ClientStates& states) {
   if (clients.empty()) return {};
+  std::set<ClientId> missing(clients.begin(), clients.end());
+  if (std::filesystem::exists(checkpoint_path(folder, round))) {
+    const CheckpointReader all(checkpoint_path(folder, round));
+    restore_missing_states(all, missing, states);
+    if (all.has(kWorkedSection)) return {};
+  }
   std::vector<std::filesystem::path> files = client_checkpoint_files(folder, round);
   // Reads this rank's own file first: with as many ranks as before, it is the only one needed.
   const auto own = std::ranges::find(files, rank_states_path(folder, round, clients.front()));
   if (own != files.end()) std::iter_swap(files.begin(), own);
-  files.push_back(checkpoint_path(folder, round));
-  std::set<ClientId> missing(clients.begin(), clients.end());
   for (const std::filesystem::path& file : files) {
     if (!missing.empty()) restore_missing_states(CheckpointReader(file), missing, states);
   }
   return {missing.begin(), missing.end()};
 }
 
-void restore_simulated_states(const Options& options, const CheckpointReader& checkpoint,
-                              const std::filesystem::path& folder, Round round, ClientStates& states) {
-  const auto count = static_cast<std::size_t>(options.integer("data.clients"));
-  if (client_checkpoint_files(folder, round).empty()) {
-    if (checkpoint.has(kWorkedSection)) return states.load(checkpoint);
-    return warn_of_lost_states(options, 0, count - 1);
+std::vector<ClientId> load_all_states(const Options& options, const CheckpointReader& checkpoint,
+                                      const std::filesystem::path& folder, Round round,
+                                      ClientStates& states) {
+  if (checkpoint.has(kWorkedSection)) {
+    states.load(checkpoint);
+    return checkpoint.array<ClientId>(kWorkedSection) | std::ranges::to<std::vector>();
   }
-  std::vector<ClientId> clients(count);
-  std::iota(clients.begin(), clients.end(), ClientId{0});
+  if (client_checkpoint_files(folder, round).empty()) return {};
+  auto clients =
+      std::views::iota(ClientId{0}, options.integer("data.clients")) | std::ranges::to<std::vector>();
   const std::vector<ClientId> missing = restore_states(folder, round, clients, states);
   if (!missing.empty()) warn_of_lost_states(options, missing.front(), missing.size() - 1);
+  return clients;
+}
+
+void restore_simulated_states(const Options& options, const CheckpointReader& checkpoint,
+                              const std::filesystem::path& folder, Round round, ClientStates& states) {
+  if (load_all_states(options, checkpoint, folder, round, states).empty() && !checkpoint.has(kWorkedSection))
+    warn_of_lost_states(options, 0, static_cast<std::size_t>(options.integer("data.clients")) - 1);
 }
 
 void warn_of_lost_states(const Options& options, ClientId client, std::size_t others) {

@@ -8,7 +8,8 @@
 #include "client/state/client_states.h"
 
 // Client states in checkpoints: a simulation stores them in the coordinator's file, and a run under mpirun in
-// one file per rank. Either kind can be resumed as the other, with any number of ranks.
+// one file per rank. Either kind can be resumed as the other, with any number of ranks. If the coordinator's
+// file has states, they hold for all clients.
 namespace gossamer {
 
 bool clients_keep_state(const Options& options);
@@ -20,6 +21,10 @@ void save_rank_states(const std::filesystem::path& folder, Round round, std::spa
 // Restores the states of `clients`. Returns the clients that no file of the round covers. Throws FileError.
 std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round round,
                                      std::span<const ClientId> clients, ClientStates& states);
+
+// Loads the states that the `checkpoint` of this round has, or its ranks' files. Returns their clients.
+std::vector<ClientId> load_all_states(const Options& options, const CheckpointReader& checkpoint,
+                                      const std::filesystem::path& folder, Round round, ClientStates& states);
 
 // Restores all clients of a simulation, whose coordinator has read `checkpoint`. Warns of lost states.
 void restore_simulated_states(const Options& options, const CheckpointReader& checkpoint,

@@ -5,11 +5,13 @@
 #include <utility>
 
 #include "compression/pruning/packing.h"
+#include "compression/replaced_residual.h"
 #include "compression/state_migration.h"
 #include "compression/structured_updates.h"
 #include "compression/summed_form.h"
 #include "core/logging.h"
 #include "core/notes/skip.h"
+#include "core/settings/course.h"
 #include "core/settings/line_search.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
@@ -33,7 +35,7 @@ class CompressingEncoder final : public UpdateEncoder {
       random_masks_.emplace(options, *layout_);
       up_.front() = make_update_compressor(options, *layout_);
     }
-    keeps_state_ = state_floats() > 0;
+    keeps_state_ = state_floats() > 0 || has_replaced_compressor(options);
   }
 
   std::size_t compression_method_count() const noexcept override { return up_.front()->choices(); }
@@ -47,6 +49,10 @@ class CompressingEncoder final : public UpdateEncoder {
   Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> update) override {
     if (!update) return update.fault();
     use_packing(work.packing);
+    if (keeps_state_ && ReplacedResidual::is_in(work.state->compression)) {
+      update.value().bring_to_host();
+      ReplacedResidual(options_, *layout_).apply(work.state->compression, update.value().values);
+    }
     if (migration_.is_needed() && work.state->compression.size() == migration_.old_floats())
       work.state->compression = migration_.convert(work.state->compression);
     Rng rng = compression_rng(work);

@@ -7,6 +7,7 @@
 #include "core/metrics/metrics.h"
 #include "core/resumed_folder.h"
 #include "core/run_folder.h"
+#include "core/settings/course.h"
 #include "core/settings/key_scope.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
@@ -126,16 +127,26 @@ bool may_be_older(const Options& options, const OptionSpec& spec) {
   return older != nullptr && (older->needs_preset || options.applies(spec)) && older->matters(options);
 }
 
-// Returns the inputs that identify a run. A run may gain or lose clients.
+// Returns the inputs that identify a run. A run may gain or lose clients, and change its course.
 std::map<std::string, std::string> identifying(const std::vector<Options::Input>& inputs,
                                                const OptionSchema& schema) {
   std::map<std::string, std::string> values;
   for (const Options::Input& input : inputs) {
     const OptionSpec* const spec = schema.find(input.key);
+    const std::string guessed = "client" + input.key.substr(input.key.rfind('.'));
+    if (course_part_of(Options::is_guess_key(input.key) ? guessed : input.key)) continue;
     if (spec == nullptr || (is_in_digest(*spec) && input.key != "data.clients"))
       values[input.key] = input.value;
   }
   return values;
+}
+
+// Returns whether an unchanged guess has led to another value than before, as it may beside a changed course.
+bool has_strayed(const Options& options, const ConfigFile& stored, const std::string& key) {
+  const Options::Input* const input = options.find_input(key);
+  return options.source(key).origin == Origin::guessed && stored.find(key) != options.raw(key) &&
+         !is_given_anew(options, stored, key) &&
+         (input == nullptr || std::ranges::contains(stored.inputs, *input));
 }
 
 }  // namespace
@@ -166,20 +177,28 @@ void keep_stored_values(Options& options, StoredPart part) {
       identifying(stored->inputs, options.schema()) == identifying(options.inputs(), options.schema());
   for (const OptionSpec& spec : options.schema().specs()) {
     const std::string& key = spec.key;
-    if (options.given(key) || key.starts_with("data.") != (part == StoredPart::data)) continue;
+    if (key.starts_with("data.") != (part == StoredPart::data)) continue;
+    if (const auto course = course_part_of(key); course && is_replaced(options, *stored, *course)) {
+      if (options.is_stored(key) && !options.find_input(key)) options.unset(key);
+      continue;
+    }
+    const bool is_astray = is_same_command && has_strayed(options, *stored, key);
+    if (options.given(key) && !is_astray) continue;
     const IniEntry entry{key, value_in(*stored, spec)};
     const auto source = stored->sources.find(key);
     const bool has_source = source != stored->sources.end();
     // A value with a checksum and no reason is a fact of the program or model, which must be found again.
-    // More rounds than a cosine has are refused, since they would have its last rate. A pipeline's
-    // leader takes its stored cuts later, after the processes have compared their settings.
+    // A pipeline's leader takes its stored cuts later, after the processes have compared their settings.
     const bool is_choice = is_in_digest(spec) && stored->find(key) &&
-                           (has_source || !stored->has_checksum_of(entry)) &&
-                           key != "client.lr_schedule.cosine.rounds" && key != "pipeline.cuts";
-    if (may_be_older(options, spec) || (is_same_command && is_choice))
+                           (has_source || !stored->has_checksum_of(entry)) && key != "pipeline.cuts";
+    if (may_be_older(options, spec) || (is_same_command && is_choice) || (is_astray && key == "run.rounds"))
       options.set_stored(
           key, entry.value,
           has_source ? source->second : Source{Origin::stored, "as in the run that is resumed"});
+  }
+  for (const OptionSpec& spec : options.schema().specs()) {
+    if (course_part_of(spec.key) && options.is_stored(spec.key) && !options.applies(spec))
+      options.unset(spec.key);  // of a replaced schedule
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/byte_source.h"
 #include "core/checksum.h"
+#include "core/settings/course.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/strategy_rules.h"
 #include "core/settings/sync_kind.h"
@@ -48,7 +49,7 @@ bool has_narrow_models(const Options& options, std::span<const TensorSpec> tenso
 bool has_narrow_updates(const Options& options, std::span<const TensorSpec> tensors) {
   return has_narrow_models(options, tensors) && !has_update_compressor(options) && !is_private_run(options) &&
          (options.schema().find("sync.mode") == nullptr || in_lockstep(options)) &&
-         is_setting_at_most_one(options, "server.shards") &&
+         is_setting_at_most_one(options, "server.shards") && !has_replaced_compressor(options) &&
          setting_text_or(options, "attack.name", "none") == "none";
 }
 

@@ -59,6 +59,7 @@ void resolve_pipeline_options(Options& options, const gossamer_stages& model, co
 // Returns the run folder, if this process has one.
 std::string run_callback_pipeline(Options given, std::int32_t part, const gossamer_stages& model) {
   RunSetup setup{.options = std::move(given)};
+  if (part == GOSSAMER_PIPELINE_SIMULATE) setup.place = RunsIn::simulation;
   CallbackPipelineHost stages(model, setup.options);
   const ModelOutline& outline = stages.outline();
   resolve_pipeline_options(setup.options, model, outline, part);

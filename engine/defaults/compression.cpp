@@ -27,7 +27,7 @@ void set_rule_unless_given(Options& options, const char* key, const char* rule, 
 
 // Returns how many messages a client, or an aggregator below the root, sends over the whole run.
 double messages_per_sender(const Options& options, const Topology& topology, bool is_for_models) {
-  const auto rounds = static_cast<double>(options.integer("run.rounds"));
+  const auto rounds = static_cast<double>(rounds_of_compressor(options));
   const std::int64_t clients = options.integer("data.clients");
   if (topology.kind() == TopologyKind::gossip && !in_lockstep(options)) {
     // Count the messages per edge of the graph, since each edge has its own reference model. Either end may
@@ -48,12 +48,13 @@ double messages_per_sender(const Options& options, const Topology& topology, boo
 double steps_of_run(const Options& options, double examples_a_client) {
   constexpr double kStepsOfUnknownEpoch = 100;
   const auto number = [&](const char* key) { return static_cast<double>(options.integer(key)); };
-  if (number("client.local_steps") > 0) return number("run.rounds") * number("client.local_steps");
+  const auto rounds = static_cast<double>(rounds_of_compressor(options));
+  if (number("client.local_steps") > 0) return rounds * number("client.local_steps");
   const double batch = number("client.batch_size");
   const double epoch = batch == 0               ? 1
                        : examples_a_client == 0 ? kStepsOfUnknownEpoch
                                                 : std::ceil(examples_a_client / batch);
-  return number("run.rounds") * number("client.local_epochs") * epoch;
+  return rounds * number("client.local_epochs") * epoch;
 }
 
 // If both directions have one method, the clients' fewer messages decide.

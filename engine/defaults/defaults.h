@@ -64,7 +64,7 @@ void fit_diloco_round(Options& options, double examples_a_client);
 void lower_rate_of_trained_student(Options& options);
 // Each fixes a schedule that ends with the run, since run.rounds may differ between processes and between the
 // parts of a resumed run.
-void fit_cosine(Options& options);
+void fit_cosine(Options& options, RunsIn place);
 void fit_pruning_rounds(Options& options);
 void fit_quantization_warmup(Options& options);
 
@@ -110,6 +110,14 @@ void fit_noise(Options& options);
 // Each lists in privacy.not_covered what these settings release without noise.
 void list_uncovered_leaks(Options& options);
 void list_noiseless_client_states(Options& options, RunsIn place);
+
+// A resumed run with other settings: changed_course.cpp
+// Returns null if the run may change its course.
+const char* why_course_is_fixed(const Options& options, RunsIn place);
+// Returns run.rounds, less those that an earlier compressor has served.
+std::int64_t rounds_of_compressor(const Options& options);
+// Sets run.replaced_compressor.
+void note_replaced_compressor(Options& options, RunsIn place);
 
 // Lets a run resume with another data.clients, by setting data.first_clients. Applies to a server whose sites
 // have their own data, and to an all-reduce that divides one data set. Throws ConfigError if a server's

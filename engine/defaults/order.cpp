@@ -99,8 +99,9 @@ void resolve_after_presets(Options& options, const AlgorithmTraits& traits, Runs
   const auto tree = topology->tree_plan(options.integer("data.clients"));
   count_rounds_in_examples(options, examples_a_client * static_cast<double>(options.integer("data.clients")));
   resolve_rounds(options, traits, *topology, tree.get(), place);
-  fit_cosine(options);  // needs run.rounds, which the sync mode has settled
+  fit_cosine(options, place);  // needs run.rounds, which the sync mode has settled
   resolve_compression(options, *topology, /*has_known_length=*/true, examples_a_client);
+  note_replaced_compressor(options, place);
   check_updates_are_dense(options);
   check_shards(options);
   // Accept a loop's metric names over ZeroMQ, since a site does not know yet whether it has a user's loop.

@@ -8,6 +8,7 @@
 #include "core/error.h"
 #include "core/resumed_folder.h"
 #include "core/run_folder.h"
+#include "core/settings/course.h"
 #include "core/settings/derived_values.h"
 #include "core/settings/key_scope.h"
 #include "core/settings/not_covered.h"
@@ -15,6 +16,7 @@
 #include "core/settings/stored_values.h"
 #include "core/text/plain_text.h"
 #include "engine/settings/configuration.h"
+#include "engine/settings/given_course.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {
@@ -207,6 +209,14 @@ bool is_resumed_with(const Options& options, const std::string& path) {
                     std::filesystem::equivalent(path, RunFolder(resumed_folder(options)).config(), ignored));
 }
 
+bool is_of_changed_run(const std::filesystem::path& config) {
+  const RunFolder folder(config.parent_path());
+  const auto is_of_course = [](const SettingChange& change) {
+    return course_part_of(change.setting).has_value();
+  };
+  return config == folder.config() && std::ranges::any_of(read_changes(folder.path()), is_of_course);
+}
+
 // Drops the settings of the methods that flags replace, and returns a line that names the inputs among them.
 // A flag itself is dropped only if a later one repeats its chooser.
 std::string drop_replaced_methods(Options& options, const Flags& flags) {
@@ -280,7 +290,14 @@ std::vector<std::string> read_settings(Options& options, const std::optional<std
     resume_in_folder_of(*path, options);
   if (path && is_another_run && use != ConfigUse::model && !is_resumed_with(options, *path))
     options.forget_stored();
-  if (std::string line = drop_replaced_methods(options, flags); !line.empty())
+  Flags choices = flags;
+  if (use == ConfigUse::run || use == ConfigUse::run_in_place) {
+    choices.append_range(keep_given_course(options, flags));
+    if (path && !continues_stored_run(options) && is_of_changed_run(*path))
+      warnings.push_back(*path + ": its run has changed its course (" + kChangesFile +
+                         "), and this one has the last values from its start");
+  }
+  if (std::string line = drop_replaced_methods(options, choices); !line.empty())
     warnings.push_back(std::move(line));
   // A flag's value is the user's own, whatever a file has said.
   if (std::ranges::any_of(flags, [&](const auto& flag) { return is_derived(options, flag.first); })) {

@@ -3,6 +3,7 @@
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"
 #include "core/optimizers/client_optimizer.h"
+#include "core/settings/course.h"
 #include "core/settings/pruning_plan.h"
 #include "datasets/data_options.h"
 #include "datasets/descriptions.h"
@@ -64,6 +65,11 @@ void add_run_options(OptionSchema& schema) {
   schema.add(flag_option("run.overwrite", false, "replace the contents of run.out").in(Mode::common));
   schema.add(
       flag_option("run.resume", false, "resume from the newest checkpoint in run.out").in(Mode::common));
+  schema.add(flag_option(kReplacedCompressorKey, false,
+                         "set by Gossamer: the run was resumed with another compressor, so its clients may "
+                         "hold the residual of an earlier one")
+                 .local()
+                 .in(Mode::common));
   schema.add(flag_option("run.timestamps", false, "log lines and round lines begin with the time (UTC)")
                  .local()
                  .in(Mode::common));

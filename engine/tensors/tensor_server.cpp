@@ -89,6 +89,7 @@ std::vector<std::pair<TensorRole, std::size_t>> roles_and_sizes(const ParameterL
 
 void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   Options& options = setup.options;
+  setup.place = place;
   const Options given = options;
   const auto settle = [&](Options& any) { resolve_for_loop(any, place, static_cast<bool>(setup.evaluate)); };
   settle(options);

@@ -18,8 +18,6 @@ namespace {
 
 constexpr const char* kSizesSection = "peer sizes";
 
-std::string state_section_name(ClientId client) { return "peer " + std::to_string(client); }
-
 std::size_t count_peers_with_saved_state(const Options& options) {
   const std::int64_t peers = options.integer("data.clients");
   return static_cast<std::size_t>(has_line_search(options) ? PeerSearch::peer_that_reports_state(peers) + 1
@@ -141,7 +139,7 @@ void PeerCheckpoints::save(CheckpointWriter& writer) const {
   budget_.save(writer);
   if (sizes_) sizes_->save(writer, kSizesSection);
   if (share_model_ && !has_own_state_) return;
-  for (const auto& [client, values] : states_) writer.add_floats(state_section_name(client), *values);
+  for (const auto& [client, values] : states_) writer.add_floats(peer_section(client), *values);
 }
 
 void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& options, Round version) {
@@ -166,19 +164,19 @@ void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& opt
   // only for an all-reduce, whose checkpoint has every peer's state.
   std::size_t stored = 0;
   while (share_model_ && membership::min_peers(options) == 0 &&
-         reader.has(state_section_name(static_cast<ClientId>(stored))))
+         reader.has(peer_section(static_cast<ClientId>(stored))))
     ++stored;
   if (stored > 0 && stored != savers_) {
     std::vector<std::span<const float>> earlier(stored);
     for (std::size_t i = 0; i < stored; ++i)
-      earlier[i] = reader.floats(state_section_name(static_cast<ClientId>(i)));
+      earlier[i] = reader.floats(peer_section(static_cast<ClientId>(i)));
     const auto common =
         std::make_shared<FloatBuffer>(state_for_new_peer_count(options, *model_->layout, earlier));
     for (ClientId client = 0; std::cmp_less(client, savers_); ++client) states_[client] = common;
   }
   for (ClientId client = 0; client < options.integer("data.clients"); ++client) {
-    if (!states_.contains(client) && reader.has(state_section_name(client)))
-      states_[client] = std::make_shared<FloatBuffer>(floats(state_section_name(client)));
+    if (!states_.contains(client) && reader.has(peer_section(client)))
+      states_[client] = std::make_shared<FloatBuffer>(floats(peer_section(client)));
   }
   has_all_states_ = states_.size() == savers_;
 }

@@ -57,6 +57,8 @@ bool has_content(const std::filesystem::path& file) {
 
 RunKeeper::RunKeeper(const Options& options, RunFolder folder, std::string clock, ProgressPrinter& progress)
     : options_(options),
+      identity_(identity_text(options)),
+      digest_(options.digest()),
       folder_(std::move(folder)),
       clock_(std::move(clock)),
       progress_(progress),
@@ -309,8 +311,10 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
     return std::nullopt;
   }
   CheckpointReader reader(checkpoint_path(folder_.checkpoint_dir(), *round));
-  if (reader.pod<std::uint64_t>("config") != options_.digest())
-    throw ConfigError(refusal_to_resume(options_, folder_));
+  if (!has_identity_of(options_, reader))
+    throw ConfigError(
+        refusal_to_resume(options_, folder_, keys_changed_since(options_, stored_identity(folder_, &reader))));
+  digest_ = reader.pod<std::uint64_t>(kDigestSection);
   subject.restore(reader);
   begin_privacy(true, {*round, reader.has("ledger") ? reader.pod<std::uint64_t>("ledger") : 0}, journaled);
   recorder_ = RunRecorder::resume(folder_.metrics(), target_of(options_), reader.text("history"));
@@ -431,7 +435,8 @@ void RunKeeper::checkpoint(VersionedModel& subject, std::uint64_t client_files) 
   save_best(subject);
   recorder_->sync();
   CheckpointWriter writer;
-  writer.add_pod("config", options_.digest());
+  writer.add_pod(kDigestSection, digest_);
+  writer.add_text(kSettingsSection, identity_);
   writer.add_text("history", recorder_->state());
   if (!clocks_.empty()) writer.add_array(kClocksSection, std::span<const Seconds>(clocks_));
   best_round_.save(writer);

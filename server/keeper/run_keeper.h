@@ -156,6 +156,8 @@ class RunKeeper {
   std::optional<double> epsilon_outsiders() const;
   bool is_simulated() const noexcept { return clock_ == "virtual"; }
   const RunFolder& folder() const noexcept { return folder_; }
+  // After resume(): the Options::digest() with which the run began.
+  std::uint64_t first_digest() const noexcept { return digest_; }
 
  private:
   void checkpoint(VersionedModel& subject, std::uint64_t client_files = 0);
@@ -174,6 +176,8 @@ class RunKeeper {
   double wall_s() const;
 
   const Options& options_;
+  const std::string identity_;
+  std::uint64_t digest_;
   RunFolder folder_;
   RunServices services_;
   std::string clock_;

@@ -174,6 +174,7 @@ void MethodChoice::save(CheckpointWriter& writer) const {
 }
 
 void MethodChoice::restore(const CheckpointReader& reader) {
+  if (!reader.has("method choice")) return;  // the run has had another compressor
   const auto saved = reader.pod<SavedChoice>("method choice");
   const bool long_rounds = std::ranges::any_of(saved.lengths, [](auto n) { return n > kMostRounds; });
   if (saved.method >= settings_.methods || saved.lap > kRetryCostRatios.size() || long_rounds ||

@@ -73,7 +73,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   endif()
   target_compile_definitions(program_tests PRIVATE GOSSAMER_ROUNDS_AS_RELEASED=${as_released})
   set_property(TEST released_tests APPEND PROPERTY ENVIRONMENT OPENBLAS_CORETYPE=Haswell)
-  foreach(test continued_runs damaged_lines energy fair_experiments hospitals init init_layouts init_recipes initial_weights measures methods needed_sites partitions peer_traffic private_files
+  foreach(test changed_course continued_runs damaged_lines energy fair_experiments hospitals init init_layouts init_recipes initial_weights measures methods needed_sites partitions peer_traffic private_files
                private_init published_data recipes released_fleets report resumed_states schedules sync_sgd tables tensor_server tensorboard
                unequal_clients)
     gossamer_python_test(${test} ${test})

@@ -2,7 +2,6 @@
 """add_strategy(), and a loop's state, steps and labels: own_module/methods.cpp."""
 
 import copy
-import json
 import math
 import unittest
 
@@ -12,22 +11,13 @@ from torch.nn import functional
 
 from fleets import column_in, model_in, summary_in
 from own_module_test import KEYS, MPIRUN, NOISE, OwnRuns, setUpModule  # noqa: F401
+from recipes_test import tensors_in
 
 SKEWED = "--model.name encoder --data.partition dirichlet --data.alpha 1 --client.batch_size 12"
 WHOLE_BATCHES = f"{SKEWED} --client.batch_size 0 --client.local_steps 4"
 MOON = f"{SKEWED} --algorithm.name moon --client.local_steps 3"
 REPORTS = f"{SKEWED} --algorithm.name reports"
 PRIVATE = f"{NOISE} central --cohort.sampler poisson --app.frozen_norm true"
-
-
-def tensors_in(file):
-    data = file.read_bytes()
-    start = 8 + int.from_bytes(data[:8], "little")
-    header = json.loads(data[8:start])
-    header.pop("__metadata__", None)
-    return {name: torch.tensor(np.frombuffer(data[start:][slice(*entry["data_offsets"])],
-                                             {"F32": "f4", "I64": "i8"}[entry["dtype"]]).reshape(entry["shape"]))
-            for name, entry in header.items()}
 
 
 class Encoder(torch.nn.Module):

@@ -1,4 +1,5 @@
 """Momentum, Adam, clipping and schedules with every topology and sync mode; jobs that stop, stall or lose ranks."""
+import json
 import math
 import os
 import pathlib
@@ -28,6 +29,16 @@ SERVERS = ["--cohort.size 3", "--cohort.size 2 --sync.backup_workers 1", "--sync
 def weights_in(folder):
     content = (folder / "model.safetensors").read_bytes()
     return np.frombuffer(content, "f4", offset=8 + int.from_bytes(content[:8], "little"))
+
+
+def tensors_in(file):
+    data = file.read_bytes()
+    start = 8 + int.from_bytes(data[:8], "little")
+    header = json.loads(data[8:start])
+    header.pop("__metadata__", None)
+    return {name: torch.tensor(np.frombuffer(data[start:][slice(*entry["data_offsets"])],
+                                             {"F32": "f4", "I64": "i8"}[entry["dtype"]]).reshape(entry["shape"]))
+            for name, entry in header.items()}
 
 
 def checkpoints_in(folder):

@@ -102,19 +102,14 @@ class Reuse(Runs):
         given = self.run_of(f"{first} --server.optimizer adam --server.lr 1")
         self.assertEqual(model_in(self.run_of(rewrite(given / "config.ini"))), model_in(given))
 
-    def test_a_resumed_cosine_gains_no_rounds_at_a_rate_of_zero(self):
-        self.say("init pets.csv --run.rounds 2")
-        for first in "pets.ini", "--data.path pets.csv --data.clients 4 --client.lr_schedule cosine --run.rounds 2":
-            folder = self.run_of(first)
-            model = model_in(folder)
-            for words in f"{first} --run.out {folder}", folder / "config.ini":
-                self.assertIn("a cosine keeps the length of its start",
-                              self.say(f"simulate {words} --run.resume --run.rounds 5", code=2))
-            self.assertEqual(model_in(folder), model)
-        folder = self.run_of("pets.ini --client.lr_schedule.cosine.final 0.1")
+    def test_a_private_run_gains_no_rounds_at_a_rate_of_zero(self):
+        first = f"--data.clients 2 --model.name logistic --client.lr_schedule cosine --run.rounds 2 {PRIVATE_FLAGS}"
+        folder = self.run_of(first)
         model = model_in(folder)
-        self.say(f"simulate {folder}/config.ini --run.resume --run.rounds 5")
-        self.assertNotEqual(model_in(folder), model)
+        for words in f"{first} --run.out {folder}", folder / "config.ini":
+            self.assertIn("(client.lr_schedule.cosine.rounds = 2, not 5); a private run cannot change",
+                          self.say(f"simulate {words} --run.resume --run.rounds 5", code=2))
+        self.assertEqual(model_in(folder), model)
 
     def test_a_private_run_has_a_plain_twin(self):
         private = self.run_of(f"--data.clients 2 --model.name logistic --run.rounds 1 {PRIVATE_FLAGS}") / "config.ini"

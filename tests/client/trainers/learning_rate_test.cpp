@@ -66,15 +66,15 @@ TEST(LearningRate, OfACosineEndsWithTheRun) {
   Options options(schema);
   options.set("client.lr_schedule", "cosine");
   options.set("client.warmup_rounds", "2");
-  fit_cosine(options);
+  fit_cosine(options, RunsIn::simulation);
   EXPECT_EQ(options.integer("client.lr_schedule.cosine.rounds"), 8);
   // Resumed for longer, it stays as it was, and a process with other rounds is told apart.
   const auto digest = options.digest();
   options.set("run.rounds", "20");
-  fit_cosine(options);
+  fit_cosine(options, RunsIn::simulation);
   EXPECT_EQ(options.digest(), digest);
   options.set("client.lr_schedule.cosine.rounds", "0");
-  fit_cosine(options);
+  fit_cosine(options, RunsIn::simulation);
   EXPECT_NE(options.digest(), digest);
 }
 

@@ -2,7 +2,8 @@
 """The oracle of combinations: a random configuration of three to six features is refused in one line, or it runs.
 
 If it runs, it has no internal error. In lockstep it gives one model: from its own config.ini, if it is stopped or
-killed and resumed, under mpirun and over ZeroMQ. An all-reduce sends no more bytes because it compresses.
+killed and resumed, under mpirun and over ZeroMQ. So does a run that changes its course. An all-reduce sends no more
+bytes because it compresses.
 """
 import argparse
 import collections
@@ -14,7 +15,7 @@ import re
 import shutil
 import subprocess
 import sys
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from drawing import SMALL, Added, Draw, Mended, OnDemand, Pipelined, Schema, Straggling, as_words, mended_cases
@@ -27,6 +28,11 @@ MOST_STEPS = 10  # per round; some algorithms have hundreds by default
 ALL_WAYS_EVERY = 3  # seeds
 INITIAL_SHARE = 0.1  # of the seeds
 OWN_DATA_SHARE = 0.5  # of the seeds that run a table in all ways
+CHANGED_SHARE = 0.45  # of the seeds, which makes a fifth of the resumed runs
+CHANGES = {"client.lr": [0.002], "server.lr": [0.3], "client.lr_schedule": ["constant", "cosine", "exponential"],
+           "client.batch_size": [2, 6], "client.local_steps": [1, 2], "compression.down": ["none", "int8", "top_k"]}
+COURSE = re.compile(r"compression\.|client\.(lr|warmup_rounds|batch_size|local_)|server\.lr$")
+FIXED_COURSE = re.compile(r"cannot change its course|keep their compressor")
 SUMS = ("ring", "grouped_ring", "reduction_tree", "all_to_all", "circle", "butterfly")
 # Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
 EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
@@ -256,6 +262,47 @@ class Trial:
             self.check(f"{way.name}, {'killed' if killed else 'stopped'} and resumed", self.interrupted, way, killed,
                        expected)
 
+    def changed(self, way, name, round_, change, kill_at=None):
+        """Returns the end of a run that changes its course after this round, and its plan from then on."""
+        first = with_key(self.words, "run.rounds", round_)
+        rounds = ["--run.rounds", self.plan.keys["run.rounds"]]
+        with self.open(way, name) as run:
+            run.start(first)
+            if (end := run.finish()).code != 0 or end.summary["stopped_by"] != "rounds":
+                return None, None
+            config = [f"{run.out}/config.ini"]
+            run.start(self.draw.rng(run.out).choice([first, config]) + change + rounds + ["--run.resume"])
+            if kill_at and run.reach(kill_at, round_):
+                run.kill()
+                others = [word for pair in zip(first[::2], first[1::2]) for word in pair
+                          if not COURSE.match(pair[0][2:])]
+                run.start(self.draw.rng(f"again {run.out}").choice([others, config]) + rounds + ["--run.resume"])
+            end = run.finish()
+        return end, replace(self.plan, keys=Plan.keys_in(Path(config[0]).read_text()))
+
+    def with_changed_course(self, ways):
+        rng, rounds = self.draw.rng("change"), int(self.plan.number("run.rounds"))
+        change = {key: rng.choice(CHANGES[key]) for key in rng.sample(sorted(CHANGES), rng.randint(0, 2))}
+        if not change or rng.random() < 0.5:
+            change["compression.up"] = rng.choice(["none"] * 4 + self.draw.schema.values("compression.up"))
+        words, round_ = as_words(change), rng.randint(1, rounds - 3)
+        self.verdict.remarks.append(f"after round {round_}: {' '.join(words)}")
+        expected, plan = self.changed(Simulation, "changed", round_, words)
+        if not expected:
+            return
+        if expected.code == 2 and ("another configuration" not in expected.error or FIXED_COURSE.search(expected.error)):
+            return self.note("refused a change", expected.error)
+        compare(expected, expected.summary, (), excused=True)
+        self.note("simulate resumed with a change")
+        for way in (Simulation, *ways) if expected.code == 0 else ():
+            end, _ = self.changed(way, "changed-killed", round_, words, rng.randint(round_ + 1, rounds - 1))
+            if not end or end.code == 2 and way is Cluster and "another configuration" not in end.error:
+                continue
+            is_exact = resumes_exactly(plan, way) and resumes_exactly(self.plan, way) and not (
+                way is Cluster and has_virtual_absences(plan))
+            compare(end, expected.summary, RESULT * is_exact, excused=not is_exact)
+            self.note(f"{way.name} resumed with a change, killed and resumed" + " to the same model" * is_exact)
+
     def begin_with_a_trained_model(self):
         """model.initial: the model of a first run with another seed."""
         with self.open(Simulation, "first") as run:
@@ -297,12 +344,10 @@ class Trial:
 
     def with_fewer_peers(self, expected):
         peers = int(self.plan.number("data.clients"))
-        # A run may outlast its cosine only if the user gives its length.
-        cosine = {key: value for key, value in self.plan.keys.items() if key == "client.lr_schedule.cosine.rounds"}
         with self.open(Simulation, "fewer") as run:
             shutil.copytree("simulate-straight", run.out)
             run.start([f"{run.out}/config.ini", "--run.resume", "--data.clients", str(max(peers - 1, 1)),
-                       "--run.rounds", str(expected["rounds"] + 2), *as_words(cosine)])
+                       "--run.rounds", str(expected["rounds"] + 2)])
             end = run.finish()
         if end.code != 2 or "another configuration" in end.error:
             compare(end, expected, (), excused=True)
@@ -338,6 +383,9 @@ class Trial:
             self.note("ran with a recipe" + " from a .pt2 file" * ("model.file" in self.draw.recipe))
         self.check("from its config.ini", self.from_its_own_file, expected)
         self.resumed(Simulation, expected)
+        can_change = self.plan.number("server.checkpoint_every") > 0 and self.plan.number("run.rounds") > 3
+        if can_change and self.draw.rng("course").random() < CHANGED_SHARE:
+            self.check("with a changed course", self.with_changed_course, ways[:1])
         for way in ways:
             if summary := self.check(way.name, self.elsewhere, way, expected):
                 self.resumed(way, summary)

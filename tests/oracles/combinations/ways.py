@@ -30,7 +30,7 @@ class Plan:
     above_client: dict
 
     @staticmethod
-    def parse(text):
+    def keys_in(text):
         keys, section = {}, ""
         for line in text.splitlines():
             if line.startswith("["):
@@ -38,7 +38,11 @@ class Plan:
             elif not line.startswith("#") and " =" in line:
                 name, value = line.split(" =", 1)
                 keys[f"{section}.{name}"] = value.strip().strip('"')
-        aggregators, above_client = [], {}
+        return keys
+
+    @staticmethod
+    def parse(text):
+        keys, aggregators, above_client = Plan.keys_in(text), [], {}
         for parent, below, first, last in re.findall(
                 r"^# aggregator \d+: below (?:the root|aggregator (\d+)), above (\w+) (\d+) to (\d+)", text, re.M):
             if below == "clients":
@@ -168,9 +172,9 @@ class Run:
         lines = metrics.read_bytes() if metrics.exists() else b""
         return max(lines.count(b"\n") - lines.startswith(b'{"round":0,'), 0)  # of run.eval_initial
 
-    def reach(self, round_):
+    def reach(self, round_, resumed_after=0):
         """Returns whether the run stands at the end of this round: recorded, but not yet in a checkpoint."""
-        self.gate.allowed = round_ - 1
+        self.gate.allowed = round_ - 1 - resumed_after
         self.wait(lambda: self.is_over() or self.recorded_rounds() >= round_, f"round {round_}")
         return not self.is_over()
 

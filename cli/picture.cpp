@@ -148,7 +148,7 @@ std::string marks_script(const Panel& panel, ImageFormat format) {
     const std::string x = shortest(panel.marks[i].x);
     script += "set arrow from " + x + ", graph 0 to " + x + ", graph 1 nohead lw 1.2 dt '-' lc rgb '#777777'\n" +
               "set label " + std::to_string(kFirstMarkLabel + i) + ' ' + gnuplot_text(panel.marks[i].label, format) +
-              " at " + x + ", graph 0.5 center rotate by 90 offset 0.9,0 font ',11' textcolor rgb '#555555'\n";
+              " at " + x + ", graph 0.5 center rotate by 90 offset 0.9,0 font ',10' textcolor rgb '#555555'\n";
   }
   return script;
 }

@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "cli/drawing/label_text.h"
 #include "core/settings/course.h"
 
 namespace gossamer {
@@ -96,7 +97,17 @@ Curve mean_curve(const Repeats& runs, const PlotField& x, const PlotField& y, st
   return curve;
 }
 
-// Against rounds, a mark names one setting of those that changed together, and counts the others.
+// Names the first of the settings that changed together, in as many letters as a panel is high.
+std::string label_of(const std::vector<SettingChange>& changes) {
+  constexpr std::size_t kMostLetters = 24;
+  std::string_view name = changes.front().setting == "compression.up" ? "compressor" : changes.front().setting.c_str();
+  for (const std::string_view section : {"client.", "lr_schedule.", "compression."}) {
+    if (name.starts_with(section)) name.remove_prefix(section.size());
+  }
+  return shortened_label(std::string(name) + " = " + changes.front().value + (changes.size() > 1 ? ", ..." : ""),
+                         kMostLetters);
+}
+
 std::vector<Mark> marks_of_changes(const PlottedRun& run, const PlotField& x) {
   std::map<Round, std::vector<SettingChange>> by_round;
   for (SettingChange& change : read_changes(run.folder)) {
@@ -107,11 +118,7 @@ std::vector<Mark> marks_of_changes(const PlottedRun& run, const PlotField& x) {
   for (const auto& [metrics, at] : std::views::zip(run.rounds, xs)) {
     const auto found = by_round.find(metrics.round);
     if (found == by_round.end() || !at) continue;
-    const SettingChange& first = found->second.front();
-    const std::size_t others = found->second.size() - 1;
-    const std::string label = first.setting.substr(first.setting.starts_with("client.") ? 7 : 0) + " = " +
-                              first.value + (others > 0 ? ", " + std::to_string(others) + " more" : "");
-    marks.push_back({*at, x.name == "round" ? label : ""});
+    marks.push_back({*at, x.name == "round" ? label_of(found->second) : ""});
   }
   return marks;
 }

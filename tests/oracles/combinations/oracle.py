@@ -293,6 +293,9 @@ class Trial:
         if expected.code == 2 and ("another configuration" not in expected.error or FIXED_COURSE.search(expected.error)):
             return self.note("refused a change", expected.error)
         compare(expected, expected.summary, (), excused=True)
+        record = Path(f"{Simulation.name}-changed/changes.jsonl")
+        if not record.exists() or len(record.read_text().splitlines()) < 2:
+            return self.note("drew the values that the run had")
         self.note("simulate resumed with a change")
         for way in (Simulation, *ways) if expected.code == 0 else ():
             end, _ = self.changed(way, "changed-killed", round_, words, rng.randint(round_ + 1, rounds - 1))

@@ -56,7 +56,7 @@ std::vector<std::string> labels_of(const std::vector<fs::path>& folders) {
 // Without those that a run measures on its training examples, which depend on the seed.
 std::map<std::string, std::string> chosen_settings(const PlottedRun& run) {
   auto settings = run.settings;
-  for (const char* key : {"run.seed", "run.name", "run.tensorboard", "server.status_listen", "data.shared_scale", "data.fill", "data.measured_fill"})
+  for (const char* key : {"run.seed", "run.name", "run.overridden_lines", "run.tensorboard", "server.status_listen", "data.shared_scale", "data.fill", "data.measured_fill"})
     settings.erase(key);
   return settings;
 }

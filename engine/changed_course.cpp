@@ -129,9 +129,11 @@ void change_course(const RunSetup& setup, const RunFolder& folder,
   std::vector<SettingChange> changes = read_changes(folder.path());
   // A damaged checkpoint takes the run back.
   std::erase_if(changes, [&](const SettingChange& change) { return change.after_round > *round; });
-  const std::string rounds = stored_value(options, "run.rounds").value_or(options.raw("run.rounds"));
-  if (rounds != options.raw("run.rounds") && why_course_is_fixed(options, setup.place) == nullptr)
-    changes.push_back({*round, "run.rounds", rounds, options.raw("run.rounds")});
+  for (const char* key : {"run.rounds", "data.clients"}) {
+    const std::string before = stored_value(options, key).value_or(options.raw(key));
+    if (before != options.raw(key) && why_course_is_fixed(options, setup.place) == nullptr)
+      changes.push_back({*round, key, before, options.raw(key)});
+  }
   const bool has_changed = !has_identity_of(options, checkpoint);
   if (has_changed) {
     const std::vector<IniEntry> stored = stored_identity(folder, &checkpoint);
@@ -145,14 +147,16 @@ void change_course(const RunSetup& setup, const RunFolder& folder,
   if (has_changed) folder.write_config(options);
 }
 
-void announce_changes(const RunFolder& folder) {
+void announce_changes(const RunFolder& folder, Round resumed) {
   const auto at_same_round = [](const auto& a, const auto& b) { return a.after_round == b.after_round; };
   const std::vector<SettingChange> changes = read_changes(folder.path());
   for (const auto together : changes | std::views::chunk_by(at_same_round)) {
     std::vector<std::string> named;
     for (const SettingChange& change : together)
       named.push_back(change.setting + " = " + change.value + " in place of " + change.before);
-    log_info("run.resume: after round " + std::to_string(together.front().after_round) + ", " +
+    const Round round = together.front().after_round;
+    log_info((round == resumed ? "run.resume: from now on, "
+                               : "run.resume: since round " + std::to_string(round + 1) + ", ") +
              joined(named));
   }
 }

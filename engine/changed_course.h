@@ -14,7 +14,7 @@ namespace gossamer {
 void change_course(const RunSetup& setup, const RunFolder& folder,
                    const std::function<std::int64_t(ClientId)>& examples_of_peers);
 
-// Logs all changes that the run has had.
-void announce_changes(const RunFolder& folder);
+// Logs all changes that the run has had. It goes on after the round `resumed`.
+void announce_changes(const RunFolder& folder, Round resumed);
 
 }  // namespace gossamer

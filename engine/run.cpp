@@ -36,9 +36,8 @@ RunServices with_host_callbacks(RunServices services, const RunSetup& setup, Run
   services.second_server = second_server_link(setup.options, setup.stop_requested);
   // The learning rate of a user's loop is unknown unless the settings give one.
   const LearningRate rate(setup.options);
-  const bool is_known =
-      !setup.options.flag("server.tensors_only") || setup.options.changed("client.lr") ||
-      setup.options.find_input("client.lr") != nullptr || !rate.is_constant();
+  const bool is_known = !setup.options.flag("server.tensors_only") || setup.options.changed("client.lr") ||
+                        setup.options.find_input("client.lr") != nullptr || !rate.is_constant();
   if (is_known && !has_line_search(setup.options))
     services.learning_rate = [rate](Round round) { return rate.at(round); };
   services.spent = setup.spent;
@@ -147,7 +146,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   const bool is_repeated = keeper.repeated().has_value();
   if (options.flag("run.resume") && !is_repeated) {
     announce_resumption(keeper.folder(), resumed, driving.journaled);
-    announce_changes(keeper.folder());
+    announce_changes(keeper.folder(), resumed);
   }
   if (options.integer("data.first_clients") > 0 && are_peers(options))
     log_info("run.resume: the run began with " + options.raw("data.first_clients") +

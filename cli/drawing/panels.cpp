@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <limits>
 #include <map>
 #include <ranges>
@@ -97,28 +98,31 @@ Curve mean_curve(const Repeats& runs, const PlotField& x, const PlotField& y, st
   return curve;
 }
 
-// Names the first of the settings that changed together, in as many letters as a panel is high.
+// Names one of the settings that changed together, in as many letters as a panel is high. A cosine's length
+// mostly follows from run.rounds.
 std::string label_of(const std::vector<SettingChange>& changes) {
   constexpr std::size_t kMostLetters = 24;
-  std::string_view name = changes.front().setting == "compression.up" ? "compressor" : changes.front().setting.c_str();
+  const auto is_of_length = [](const SettingChange& one) { return one.setting.ends_with(".rounds"); };
+  const auto other = std::ranges::find_if_not(changes, is_of_length);
+  const SettingChange& named = other != changes.end() ? *other : changes.front();
+  std::string_view name = named.setting == "compression.up" ? "compressor" : named.setting.c_str();
   for (const std::string_view section : {"client.", "lr_schedule.", "compression."}) {
     if (name.starts_with(section)) name.remove_prefix(section.size());
   }
-  return shortened_label(std::string(name) + " = " + changes.front().value + (changes.size() > 1 ? ", ..." : ""),
-                         kMostLetters);
+  const bool has_more = std::ranges::count_if(changes, std::not_fn(is_of_length)) > 1;
+  return shortened_label(std::string(name) + " = " + named.value + (has_more ? ", ..." : ""), kMostLetters);
 }
 
 std::vector<Mark> marks_of_changes(const PlottedRun& run, const PlotField& x) {
   std::map<Round, std::vector<SettingChange>> by_round;
-  for (SettingChange& change : read_changes(run.folder)) {
-    if (course_part_of(change.setting)) by_round[change.after_round].push_back(std::move(change));
-  }
+  for (SettingChange& change : read_changes(run.folder))
+    by_round[change.after_round].push_back(std::move(change));
   std::vector<Mark> marks;
   const PlotField::Values xs = x.values(run);
   for (const auto& [metrics, at] : std::views::zip(run.rounds, xs)) {
     const auto found = by_round.find(metrics.round);
-    if (found == by_round.end() || !at) continue;
-    marks.push_back({*at, x.name == "round" ? label_of(found->second) : ""});
+    if (found != by_round.end() && at && std::ranges::any_of(found->second, &SettingChange::alters_training))
+      marks.push_back({*at, x.name == "round" ? label_of(found->second) : ""});
   }
   return marks;
 }

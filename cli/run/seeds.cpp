@@ -29,7 +29,7 @@ std::vector<Options> runs_by_seed(const Options& options) {
     while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
     if (!folder.empty()) one.set("run.out", folder + ending);
     one.set_input("run.name", options.text("run.name") + ending);
-    keep_given_course(one, {});
+    keep_given_course(one, {}, &options.inputs());
     all.push_back(std::move(one));
   }
   return all;

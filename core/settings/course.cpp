@@ -29,8 +29,11 @@ bool is_given_anew(const Options& options, const ConfigFile& stored, std::string
     if (input.key != key && !is_guess) return false;
     const auto earlier = std::ranges::find(stored.inputs, input.key, &Options::Input::key);
     if (earlier != stored.inputs.end()) return earlier->value != input.value;
-    return !is_guess &&
-           (stored.find(key) != input.value || (stored.has_checksums() && !stored.is_unedited()));
+    if (is_guess)  // an older version has stored none
+      return std::ranges::any_of(stored.inputs, Options::is_guess_key, &Options::Input::key);
+    const bool had_no_effect = key == "client.local_epochs" && stored.find("client.local_steps") != "0";
+    return stored.find(key) != input.value ||
+           (stored.has_checksums() && (had_no_effect || !stored.is_unedited()));
   });
 }
 

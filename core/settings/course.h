@@ -34,6 +34,7 @@ bool is_given_anew(const Options& options, const ConfigFile& stored, CoursePart 
 // open settings are then chosen anew.
 bool is_replaced(const Options& options, const ConfigFile& stored, CoursePart part);
 
+inline constexpr const char* kOverriddenKey = "run.overridden_lines";
 inline constexpr const char* kReplacedCompressorKey = "run.replaced_compressor";
 // Returns whether a server's clients may still hold the residual of an earlier compressor.
 inline bool has_replaced_compressor(const Options& options) {
@@ -44,6 +45,8 @@ inline bool has_replaced_compressor(const Options& options) {
 struct SettingChange {
   Round after_round = 0;
   std::string setting, before, value;
+
+  bool alters_training() const { return setting != "run.rounds"; }
 };
 
 inline constexpr const char* kChangesFile = "changes.jsonl";

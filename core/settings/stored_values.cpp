@@ -173,7 +173,7 @@ void keep_stored_values(Options& options, StoredPart part) {
   if (!stored) return;
   // Another command derives its own values, so that the refusal names what differs.
   const bool is_same_command =
-      part == StoredPart::rest && stored->is_unedited() &&
+      part == StoredPart::rest && stored->has_checksums() &&
       identifying(stored->inputs, options.schema()) == identifying(options.inputs(), options.schema());
   for (const OptionSpec& spec : options.schema().specs()) {
     const std::string& key = spec.key;

@@ -200,21 +200,22 @@ void resume_in_folder_of(const std::filesystem::path& config, Options& options) 
     options.set("run.out", folder.path().string());
 }
 
+bool is_in_resumed_folder(const Options& options, const std::string& config) {
+  std::error_code ignored;
+  return std::filesystem::equivalent(config, RunFolder(resumed_folder(options)).config(), ignored);
+}
+
 // Returns whether the run that is resumed has the values of this file: it is its own, or it began when a
 // file's values all held.
 bool is_resumed_with(const Options& options, const std::string& path) {
   const std::optional<ConfigFile> stored = stored_config(options);
-  std::error_code ignored;
-  return stored && (!stored->has_checksums() ||
-                    std::filesystem::equivalent(path, RunFolder(resumed_folder(options)).config(), ignored));
+  return stored && (!stored->has_checksums() || is_in_resumed_folder(options, path));
 }
 
 bool is_of_changed_run(const std::filesystem::path& config) {
   const RunFolder folder(config.parent_path());
-  const auto is_of_course = [](const SettingChange& change) {
-    return course_part_of(change.setting).has_value();
-  };
-  return config == folder.config() && std::ranges::any_of(read_changes(folder.path()), is_of_course);
+  return config == folder.config() &&
+         std::ranges::any_of(read_changes(folder.path()), &SettingChange::alters_training);
 }
 
 // Drops the settings of the methods that flags replace, and returns a line that names the inputs among them.
@@ -275,6 +276,7 @@ std::vector<std::string> read_settings(Options& options, const std::optional<std
                                        const Flags& flags, ConfigUse use) {
   std::vector<std::string> warnings;
   bool is_another_run = path && read_config_file(options, *path, warnings);
+  const std::vector<Options::Input> lines = options.inputs();
   const auto is_flag = [&](const std::string& key) {
     return std::ranges::contains(flags, key, &Flags::value_type::first);
   };
@@ -292,7 +294,8 @@ std::vector<std::string> read_settings(Options& options, const std::optional<std
     options.forget_stored();
   Flags choices = flags;
   if (use == ConfigUse::run || use == ConfigUse::run_in_place) {
-    choices.append_range(keep_given_course(options, flags));
+    const bool is_own = path && continues_stored_run(options) && is_in_resumed_folder(options, *path);
+    choices.append_range(keep_given_course(options, flags, is_own ? nullptr : &lines));
     if (path && !continues_stored_run(options) && is_of_changed_run(*path))
       warnings.push_back(*path + ": its run has changed its course (" + kChangesFile +
                          "), and this one has the last values from its start");

@@ -65,6 +65,12 @@ void add_run_options(OptionSchema& schema) {
   schema.add(flag_option("run.overwrite", false, "replace the contents of run.out").in(Mode::common));
   schema.add(
       flag_option("run.resume", false, "resume from the newest checkpoint in run.out").in(Mode::common));
+  schema.add(
+      text_option(kOverriddenKey, "",
+                  "set by Gossamer: the lines of your file that flags have replaced, as far as a resumed "
+                  "run may change them; they do not undo those flags")
+          .local()
+          .in(Mode::common | Mode::data_parallel | Mode::links));
   schema.add(flag_option(kReplacedCompressorKey, false,
                          "set by Gossamer: the run was resumed with another compressor, so its clients may "
                          "hold the residual of an earlier one")

@@ -106,7 +106,7 @@ std::string refusal_to_resume(const Options& options, const RunFolder& folder,
   const auto* const model = std::ranges::find_if(models, [](const auto& file) { return exists(file); });
   const std::string key = has_module ? " with model.file = " : " with model.initial = ";
   return start + " (" + joined(named, "; ") + "); " + (reason.empty() ? "" : reason + "; ") +
-         "resume it with its own config.ini, or begin a new run" +
+         "resume it with its own config.ini alone, or begin a new run" +
          (model == models.end() ? "" : key + model->string());
 }
 

@@ -5,6 +5,7 @@ import contextlib
 import json
 import math
 import pathlib
+import re
 import shutil
 import unittest
 
@@ -74,7 +75,7 @@ class Rates(Courses):
         self.assertEqual(changes_in(folder), [(2, "run.rounds", "2", "4"), (2, "client.lr", "0.1", "0.01"),
                                               (2, "server.lr", "1", "0.5")])
         self.assertEqual(column_in(folder, "learning_rate"), [0.1, 0.1, 0.01, 0.01])
-        self.assertIn("after round 2, run.rounds = 4 in place of 2, client.lr = 0.01 in place of 0.1", self.said)
+        self.assertIn("from now on, run.rounds = 4 in place of 2, client.lr = 0.01 in place of 0.1", self.said)
         self.finish(self.launch(f"plot {folder} --out curve.svg"))
         self.assertIn("lr = 0.01, ...", (self.top / "curve.svg").read_text())
         again = self.finish(self.launch(f"simulate {folder}/config.ini --run.out {folder} --run.overwrite"))
@@ -91,6 +92,33 @@ class Rates(Courses):
         config.write_text(config.read_text().replace("\nlr = 0.1\n", "\nlr = 0.03\n"))
         self.go_on(folder, "--run.rounds 8")
         self.assertEqual(column_in(folder, "learning_rate"), [0.1, 0.01, 0.01, 0.05, 0.1, 0.02, 0.1, 0.03])
+
+    def test_the_flags_of_all_calls_hold_against_an_unchanged_file(self):
+        file, folder = pathlib.Path("mine.ini"), self.new_path()
+        file.write_text("client.lr = 0.1\nclient.local_steps = 1\nclient.batch_size = 5\nrun.rounds = 9\n")
+        for flags in "--client.lr 0.05 --run.rounds 1", "--run.rounds 2 --client.local_epochs 1", "--run.rounds 3", "":
+            self.simulate(f"{file} --data.clients 2 --run.resume {flags}", folder)
+        config = folder / "config.ini"
+        config.write_text(config.read_text().replace("\nlr = 0.05\n", "\nlr = 0.03\n"))
+        for rounds in 4, 5:
+            self.simulate(f"{file} --data.clients 2 --run.resume --run.rounds {rounds}", folder)
+        self.assertEqual(column_in(folder, "learning_rate"), [0.05, 0.05, 0.05, 0.03, 0.03])
+        self.assertEqual(column_in(folder, "samples"), [10, 20, 20, 20, 20])
+
+    def test_the_guesses_of_init_may_be_edited(self):
+        write_table()
+        self.finish(self.launch("init pets.csv --run.rounds 2"))
+        file, folder = pathlib.Path("pets.ini"), self.new_path()
+        self.finish(self.launch(f"simulate {file} --run.out {folder}"))
+        file.write_text(re.sub(r"(?m)^local_epochs = \d+", "local_steps = 3", file.read_text()))
+        self.finish(self.launch(f"simulate {file} --run.out {folder} --run.resume --run.rounds 3"))
+        self.assertIn((2, "client.local_steps", "0", "3"), changes_in(folder))
+
+    def test_gossip_has_one_compressor(self):
+        keys = f"{UNEQUAL} --topology.name gossip"
+        folder = self.run_of(f"{keys} {TOP_K} --run.rounds 1", "--run.rounds 2 --compression.down int8")
+        self.simulate(f"{keys} --run.resume --run.rounds 3", folder)
+        self.assertEqual(setting_in(folder, "compression.down"), "int8")
 
     def test_more_rounds_stretch_a_cosine_whose_length_nobody_gave(self):
         write_table()

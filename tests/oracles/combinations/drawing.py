@@ -5,7 +5,7 @@ from pathlib import Path
 
 # Keys that the oracle sets itself, or that name devices, addresses and secrets.
 NOT_DRAWN = re.compile(r"run\.(out|name|resume|overwrite|seeds|rounds|device|timestamps)$|security\.|"
-                       r"run\.replaced_compressor$|distillation\.teacher|devices\.emulated$|"
+                       r"run\.(replaced_compressor|overridden_lines)$|distillation\.teacher|devices\.emulated$|"
                        r"client\.(id|processes|standby|state_dir)$|server\.(id|end_clients|strategy)$|"
                        r"data\.(path|own|first_clients)$|site\.|"
                        r"model\.(file_checksum|frozen_checksum|out)$|privacy\.(insecure_seed|not_covered|signed)$|"

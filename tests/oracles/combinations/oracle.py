@@ -271,7 +271,7 @@ class Trial:
             if (end := run.finish()).code != 0 or end.summary["stopped_by"] != "rounds":
                 return None, None
             config = [f"{run.out}/config.ini"]
-            run.start(self.draw.rng(run.out).choice([first, config]) + change + rounds + ["--run.resume"])
+            run.start(self.draw.rng("changed by").choice([first, config]) + change + rounds + ["--run.resume"])
             if kill_at and run.reach(kill_at, round_):
                 run.kill()
                 others = [word for pair in zip(first[::2], first[1::2]) for word in pair

@@ -3,12 +3,12 @@
 
 #include "compression/density.h"
 #include "core/error.h"
+#include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
-#include "core/settings/stored_values.h"
 #include "core/settings/sync_kind.h"
 #include "core/text/text.h"
 #include "engine/defaults/defaults.h"
@@ -86,21 +86,12 @@ void fit_cosine(Options& options, RunsIn place) {
   const char* const key = "client.lr_schedule.cosine.rounds";
   if (options.text("client.lr_schedule") != "cosine") return;
   const std::int64_t left = options.integer("run.rounds") - options.integer("client.warmup_rounds");
-  if (options.integer(key) > 0) {
-    const std::optional<ConfigFile> stored = stored_config(options);
-    if (!stored || options.integer(key) >= left) return;
-    // A run whose course is fixed goes on at a last rate above 0. Otherwise the longer cosine gets it
-    // refused.
-    const bool is_fixed = why_course_is_fixed(options, place) != nullptr;
-    if (is_fixed && options.real("client.lr_schedule.cosine.final") > 0) return;
-    // An older config.ini does not say who has chosen the length.
-    const std::string run = std::to_string(options.integer(key) + options.integer("client.warmup_rounds"));
-    const bool has_ended_with_run = !is_fixed && !stored->has_checksums() &&
-                                    stored->find("run.rounds") == run &&
-                                    options.source(key).origin == Origin::stored;
-    if (options.source(key).origin != Origin::fitted && !has_ended_with_run) return;
-    options.unset(key);
-  }
+  // A run whose course is fixed goes on at a last rate above 0. Otherwise the longer cosine gets it refused.
+  const bool may_end_early =
+      why_course_is_fixed(options, place) != nullptr && options.real("client.lr_schedule.cosine.final") > 0;
+  const bool stretches = continues_stored_run(options) && options.source(key).origin == Origin::fitted &&
+                         options.integer(key) < left && !may_end_early;
+  if (options.integer(key) > 0 && !stretches) return;
   options.fit(key, std::to_string(std::max<std::int64_t>(left, 1)), "the cosine ends with the run");
 }
 

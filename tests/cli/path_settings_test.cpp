@@ -11,10 +11,22 @@ namespace gossamer {
 namespace {
 
 // Free text that is not listed here must declare a path().
-const std::set<std::string> kLocalTextsWithoutFiles{
-    "client.listen",     "data.checksum",     "data.derived",        "data.features", "data.measured_fill",
-    "data.shared_scale", "data.target_shape", "privacy.not_covered", "run.device",    "run.metric",
-    "run.name",          "server.connect",    "server.listen",       "server.second", "server.status_listen"};
+const std::set<std::string> kLocalTextsWithoutFiles{"client.listen",
+                                                    "data.checksum",
+                                                    "data.derived",
+                                                    "data.features",
+                                                    "data.measured_fill",
+                                                    "data.shared_scale",
+                                                    "data.target_shape",
+                                                    "privacy.not_covered",
+                                                    "run.device",
+                                                    "run.metric",
+                                                    "run.name",
+                                                    "server.connect",
+                                                    "server.listen",
+                                                    "server.second",
+                                                    "server.status_listen",
+                                                    "run.overridden_lines"};
 
 TEST(PathSettings, EachLocalTextIsKnownToBeAPathOrNot) {
   const auto schema = full_schema();

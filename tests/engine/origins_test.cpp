@@ -136,9 +136,12 @@ TEST_F(Origins, AResumedRunDerivesNothingAnew) {
   const Flags more = stored_run(config_text(first)) + Flags{{"run.rounds", "50"}};
   EXPECT_EQ(run("", with_noise() + more).digest(), first.digest());
   EXPECT_EQ(run(config_text(first), more).digest(), first.digest());
-  // A flag that is left out is not taken from the run, which then refuses the command.
+  // A flag that is left out is taken from the run only if it is of its course. Others get the command
+  // refused.
   const Options with_steps = run("", {{"client.local_steps", "3"}});
-  EXPECT_NE(run("", stored_run(config_text(with_steps))).digest(), with_steps.digest());
+  EXPECT_EQ(run("", stored_run(config_text(with_steps))).digest(), with_steps.digest());
+  const Options with_decay = run("", {{"client.weight_decay", "0.1"}});
+  EXPECT_NE(run("", stored_run(config_text(with_decay))).digest(), with_decay.digest());
 }
 
 TEST_F(Origins, AResumedPipelineAgreesWithShardsThatHaveOnlyItsFlags) {

@@ -85,7 +85,7 @@ TEST(ResumedJob, EndsWhereTheConfigurationHasChanged) {
   const Words keys = kSmall + Words{"--topology.name", "ring"};
   run_to_end(mpirun(4), keys, folder / "out");
   Process job(mpirun(4) + keys +
-                  Words{"--run.resume", "--run.rounds", "4", "--client.lr", "0.5", "--run.out",
+                  Words{"--run.resume", "--run.rounds", "4", "--client.momentum", "0.5", "--run.out",
                         (folder / "out").string()},
               folder / "log");
   EXPECT_EQ(job.wait(kLimit), 2) << job.output();

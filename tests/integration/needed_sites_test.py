@@ -127,9 +127,8 @@ class Refusals(Sites):
         keys = "--client.lr_schedule cosine --data.clients 3 --run.rounds 2"
         self.simulate(keys, folder)
         keys += f" --run.resume --run.out {folder}"
-        said = self.refusal(f"{keys} --data.clients 4 --client.lr 0.5 --run.eval_every 2")
-        self.assertIn("(data.clients = 3, not 4; client.lr = 0.1, not 0.5)", said)
-        self.assertIn("client.lr_schedule.cosine.rounds = 2, not 5", self.refusal(f"{keys} --run.rounds 5"))
+        said = self.refusal(f"{keys} --data.clients 4 --client.momentum 0.5 --client.lr 0.5 --run.rounds 5")
+        self.assertIn("(data.clients = 3, not 4; client.momentum = 0, not 0.5)", said)
 
     def test_of_clients_with_a_state_name_the_key_that_causes_it(self):
         self.assertIn("model.personal = fc2", self.refusal("--dry-run --model.personal fc2 --cohort.deadline_s 9"))

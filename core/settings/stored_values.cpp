@@ -179,7 +179,11 @@ void keep_stored_values(Options& options, StoredPart part) {
     const std::string& key = spec.key;
     if (key.starts_with("data.") != (part == StoredPart::data)) continue;
     if (const auto course = course_part_of(key); course && is_replaced(options, *stored, *course)) {
-      if (options.is_stored(key) && !options.find_input(key)) options.unset(key);
+      // An older file has gossip's fitted values among its inputs.
+      const Options::Input* const input = options.find_input(key);
+      if (input == nullptr ? options.is_stored(key)
+                           : input->origin == Origin::stored && key.starts_with("topology."))
+        options.unset(key);
       continue;
     }
     const bool is_astray = is_same_command && has_strayed(options, *stored, key);
@@ -198,7 +202,7 @@ void keep_stored_values(Options& options, StoredPart part) {
   }
   for (const OptionSpec& spec : options.schema().specs()) {
     if (course_part_of(spec.key) && options.is_stored(spec.key) && !options.applies(spec))
-      options.unset(spec.key);  // of a replaced schedule
+      options.unset(spec.key);  // its schedule was replaced
   }
 }
 

@@ -156,6 +156,7 @@ void convert_gradient_states(const std::vector<FloatBuffer*>& states, const Opti
   FloatBuffer residual;
   if (has_new_compressor) residual = take_residuals(states, before, layout, std::vector(states.size(), 1.0));
   std::vector<std::span<const float>> all;
+  all.reserve(states.size());
   for (const FloatBuffer* state : states) all.emplace_back(*state);
   FloatBuffer common = state_for_new_peer_count(before, layout, all);
   if (has_new_compressor) {

@@ -1,6 +1,7 @@
 #include "engine/settings/given_course.h"
 
 #include <algorithm>
+#include <format>
 #include <map>
 #include <optional>
 #include <string>
@@ -50,7 +51,8 @@ class GivenCourse {
     drop_alternative("client.local_steps", "client.local_epochs");
     if (stored_.find("topology.name") == "gossip") drop_alternative("compression.up", "compression.down");
     std::vector<std::string> lines;
-    for (const auto& [key, value] : overridden_) lines.push_back(key + '=' + value);
+    lines.reserve(overridden_.size());
+    for (const auto& [key, value] : overridden_) lines.push_back(std::format("{}={}", key, value));
     options_.reset(kOverriddenKey, joined(lines, ","));
     return std::move(kept_);
   }
@@ -62,8 +64,8 @@ class GivenCourse {
 
   // The input of the last call, or the value that was edited into the run's config.ini since.
   std::optional<std::string> earlier_value(const OptionSpec& spec) const {
-    const std::optional<std::string> value = stored_.find(spec.key),
-                                     given = given_value(stored_.inputs, spec.key);
+    std::optional<std::string> value = stored_.find(spec.key);
+    const std::optional<std::string> given = given_value(stored_.inputs, spec.key);
     const bool is_plain = value == spec.default_value && !given && !stored_.sources.contains(spec.key);
     if (value && !is_plain && stored_.has_checksums() && !stored_.has_checksum_of({spec.key, *value}) &&
         !stored_.is_unedited())

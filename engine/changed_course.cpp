@@ -12,6 +12,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/course.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/settings/stored_values.h"
 #include "core/text/parsing.h"
@@ -92,8 +93,7 @@ void convert_checkpoint(const RunSetup& setup, const RunFolder& folder, Round ro
   }
 
   ClientStates states = client_states_in(folder, options);
-  const bool converts_states =
-      has_new_compressor && !examples_of_peers && options.text("sync.pull") == "with_work";
+  const bool converts_states = has_new_compressor && !examples_of_peers && !pulls_on_request(options);
   if (converts_states) {
     before.set("server.shards", stored_value(options, "server.shards").value_or("1"));
     const ReplacedResidual residual(before, *setup.initial->layout);

@@ -9,6 +9,7 @@
 #include "engine/defaults/defaults.h"
 #include "engine/settings/adoption.h"
 #include "engine/settings/given_settings.h"
+#include "server/keeper/changed_keys.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/engine/configured.h"
 
@@ -142,6 +143,21 @@ TEST_F(Origins, AResumedRunDerivesNothingAnew) {
   EXPECT_EQ(run("", stored_run(config_text(with_steps))).digest(), with_steps.digest());
   const Options with_decay = run("", {{"client.weight_decay", "0.1"}});
   EXPECT_NE(run("", stored_run(config_text(with_decay))).digest(), with_decay.digest());
+}
+
+TEST_F(Origins, ACheckpointKnowsItsRunAfterADefaultHasChanged) {
+  const char* const key = "client.warmup_rounds";
+  const Options first = run("", {{key, "2"}});
+  CheckpointWriter writer;
+  writer.add_pod(kDigestSection, first.digest());
+  writer.add_text(kSettingsSection, identity_text(first));
+  const CheckpointReader checkpoint(writer.encode(), "checkpoint");
+  Options later = first;
+  later.reset(key, "2");
+  ASSERT_NE(later.digest(), first.digest());
+  EXPECT_TRUE(has_identity_of(later, checkpoint));
+  later.reset(key, "3");
+  EXPECT_FALSE(has_identity_of(later, checkpoint));
 }
 
 TEST_F(Origins, AResumedPipelineAgreesWithShardsThatHaveOnlyItsFlags) {

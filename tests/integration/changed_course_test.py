@@ -213,7 +213,8 @@ class Refusals(Courses):
         for first, change, reason in (
                 (DP_SGD, "--client.lr 0.01", "a private run cannot change its course"),
                 ("--privacy.secure_aggregation bonawitz", "--client.lr 0.01", "secure_aggregation cannot change"),
-                ("--pipeline.stages 2 --topology.name parameter_server", "--compression.up int8", "keep their compressor"),
+                ("--pipeline.stages 2 --topology.name parameter_server", "--compression.up int8",
+                 "keep their compressor"),
                 ("", "--client.momentum 0.5", "resume it with its own config.ini")):
             with self.subTest(first):
                 folder = self.run_of(f"--data.clients 4 --cohort.fraction 1 {first} --run.rounds 2")

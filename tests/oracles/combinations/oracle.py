@@ -290,7 +290,8 @@ class Trial:
         expected, plan = self.changed(Simulation, "changed", round_, words)
         if not expected:
             return
-        if expected.code == 2 and ("another configuration" not in expected.error or FIXED_COURSE.search(expected.error)):
+        is_explained = "another configuration" not in expected.error or FIXED_COURSE.search(expected.error)
+        if expected.code == 2 and is_explained:
             return self.note("refused a change", expected.error)
         compare(expected, expected.summary, (), excused=True)
         record = Path(f"{Simulation.name}-changed/changes.jsonl")

@@ -2,7 +2,7 @@ cmake_minimum_required(VERSION 4.4)
 if(GOSSAMER_WHEEL)
   include(cmake/GossamerWheel.cmake)
 endif()
-project(gossamer VERSION 0.4.0 LANGUAGES C CXX
+project(gossamer VERSION 0.5.0 LANGUAGES C CXX
         DESCRIPTION "Federated and distributed deep-learning training")
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)

@@ -61,25 +61,6 @@ plugins:
             show_root_heading: true
             show_signature_annotations: true
             show_source: false
-  - redirects:
-      redirect_maps:
-        benchmarks.md: internals/benchmarks.md
-        distillation.md: small_models.md#distillation
-        files_and_memory.md: images.md
-        grid.md: sync_modes.md#on-every-topology
-        how_to.md: contents.md
-        init.md: tables.md
-        internals/batched_pass.md: internals/local_training.md#the-batched-pass-for-dp-sgd
-        large_simulations.md: python_simulation.md#many-clients-in-one-call
-        measures.md: metrics.md
-        packages.md: install.md#debian-package
-        pictures.md: images.md
-        plots.md: experiments.md#plots
-        privacy_accounting.md: internals/privacy_accounting.md
-        pruning.md: small_models.md#pruning
-        quantization.md: small_models.md#quantization
-        refused_clients.md: joining.md
-        without_root.md: install.md#without-root-or-debian
 
 extra:
   generator: false
@@ -97,8 +78,6 @@ extra:
     internals/*: 0.5
     repository/*: 0.3
     c_api.md: 0.3
-    claims.md: 0.5
-    early_builds.md: 0.3
     glossary.md: 0.5
 
 nav:
@@ -177,7 +156,7 @@ nav:
   - Results:
       - results.md
       - speed.md
-      - claims.md
+      - Tables and claims: repository/experiments/results/README.md
   - Reference:
       - python_api.md
       - commands.md
@@ -185,9 +164,7 @@ nav:
       - combinations.md
       - c_api.md
       - stored_data.md
-      - stability.md
       - Changelog: repository/CHANGELOG.md
-      - early_builds.md
   - Internals:
       - architecture.md
       - Contributing: repository/CONTRIBUTING.md
@@ -199,6 +176,5 @@ nav:
       - internals/memberships.md
       - internals/privacy_accounting.md
       - internals/distributed_noise.md
-      - internals/forecast.md
       - internals/secure_sum.md
       - internals/benchmarks.md

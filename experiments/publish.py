@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Puts the tables, verdicts and pictures of a report into docs/claims.md and experiments/results/.
+"""Puts the tables, verdicts and pictures of a report into experiments/results/ and its README.md.
 
     gossamer experiment report --out DIR && experiments/publish.py DIR
 
@@ -14,8 +14,7 @@ import re
 import shutil
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-RESULTS = ROOT / "experiments" / "results"
+RESULTS = pathlib.Path(__file__).resolve().parent / "results"
 BLOCK = re.compile(r"(<!-- experiment (\w+): ([\w. ]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 CASE = re.compile(r" \((.*)\)$")  # the " (VALUE)" of a claim that is judged once per value of a swept setting
 VERDICTS = "| claim | paper | measured | verdict |\n| --- | --- | --- | --- |\n"
@@ -65,7 +64,7 @@ def regenerate_block(block: re.Match[str], report: pathlib.Path) -> str:
         if word.endswith(".svg"):
             picture = f"{name}_{word}" if number else f"{name}.svg"
             shutil.copyfile(folder / word, RESULTS / picture)
-            parts.append(f"![Results of {name}](../experiments/results/{picture})")
+            parts.append(f"![Results of {name}]({picture})")
         else:
             parts.append((folder / f"{word}.md").read_text(encoding="utf-8").strip())
     parts.append(verdict_table(results))
@@ -77,10 +76,10 @@ def regenerate_block(block: re.Match[str], report: pathlib.Path) -> str:
 def main() -> None:
     if len(sys.argv) != 2 or not (report := pathlib.Path(sys.argv[1])).is_dir():
         sys.exit("usage: experiments/publish.py DIR, a folder that gossamer experiment report has written")
-    page = ROOT / "docs" / "claims.md"
+    page = RESULTS / "README.md"
     text = page.read_text(encoding="utf-8")
     if not any((report / block[2] / "results.md").exists() for block in BLOCK.finditer(text)):
-        sys.exit(f"{report} has no folder of an experiment that docs/claims.md shows; "
+        sys.exit(f"{report} has no folder of an experiment that {page} shows; "
                  "give a folder that gossamer experiment report has written")
     page.write_text(BLOCK.sub(lambda block: regenerate_block(block, report), text), encoding="utf-8")
 

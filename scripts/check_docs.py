@@ -206,7 +206,7 @@ class Checker:
     def __init__(self, root: Path) -> None:
         self.root = root
         self.names = collect_known_names(root)
-        found = {*root.glob("docs/**/*.md"), *root.glob("*/README.md")}
+        found = {*root.glob("docs/**/*.md"), *root.glob("*/README.md"), *root.glob("experiments/*/README.md")}
         wanted = ["README.md", "CONTRIBUTING.md", *sorted(str(p.relative_to(root)) for p in found)]
         self.pages = {name: page_of(root, name) for name in wanted if (root / name).exists()}
 

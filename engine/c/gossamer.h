@@ -89,19 +89,19 @@ enum {
   // The next two tasks need no answer. A loop ignores a task that it does not know.
   GOSSAMER_LISTENING = 5,  // a server can be reached at the address in `text`
   GOSSAMER_RECORDED = 6,  // a server or simulation has completed a round; `text` is its line of metrics.jsonl
-  // Since 1.6: the tasks of a strategy. They come only after gossamer_strategy(), which describes them.
+  // The tasks of a strategy. They come only after gossamer_strategy(), which describes them.
   GOSSAMER_RESTORED = 7,
   GOSSAMER_PLAN = 8,
   GOSSAMER_AGGREGATE = 9,
   GOSSAMER_UPDATE = 10,
   GOSSAMER_AFTER_ROUND = 11,
-  // Since 1.6: the tasks of federated analytics. They come only after gossamer_questions().
+  // The tasks of federated analytics. They come only after gossamer_questions().
   GOSSAMER_ASK = 12,
   GOSSAMER_QUESTION = 13,
-  GOSSAMER_PLAN_EVALUATION = 14,  // since 1.7, after gossamer_strategy()
+  GOSSAMER_PLAN_EVALUATION = 14,  // after gossamer_strategy()
 };
 
-// Since 1.6: one round's DP-SGD steps (docs/private_loops.md), already counted in the privacy ledgers. Only
+// One round's DP-SGD steps (docs/private_loops.md), already counted in the privacy ledgers. Only
 // gossamer_draw_lot() and gossamer_add_noise() may change it. A worker process may use one copy in its place.
 typedef struct gossamer_lots {
   int64_t steps;
@@ -133,20 +133,19 @@ typedef struct gossamer_request {
   double learning_rate;  // client.lr after its schedule
   int64_t steps;         // local steps; 0: train for client.local_epochs epochs
   uint64_t seed;         // depends on run.seed, client and round alone; with `lots` it is secret instead
-  // Since 1.1:
-  const void* state;  // in GOSSAMER_TRAIN and _EVALUATE: the client's last state; at first empty
+  const void* state;     // in GOSSAMER_TRAIN and _EVALUATE: the client's last state; at first empty
   size_t state_size;
   int64_t last_round;  // run.rounds; 0 until the run is known
   const char* folder;  // never null; the run folder of a server or simulation, once it exists
-  // Since 1.2: the pruning mask, in GOSSAMER_TRAIN with a pruning.method. It has one byte per value of
+  // The pruning mask, in GOSSAMER_TRAIN with a pruning.method. It has one byte per value of
   // `tensors`, in their order. Training should leave the values marked 0 unchanged, since their changes are
   // dropped. Null: all values are trained.
   const uint8_t* mask;
-  // Since 1.5, in a client's request after gossamer_batch(), and otherwise 0:
+  // In a client's request after gossamer_batch(), and otherwise 0:
   uint64_t model_checksum;  // equal for requests with equal models
   uint64_t batch;           // in GOSSAMER_TRAIN: equal for the requests of one batch
-  // Since 1.6, in GOSSAMER_TRAIN: this client's gossamer_order.settings. They come from the server, so
-  // validate them. Since 1.7 also in GOSSAMER_EVALUATE.
+  // In GOSSAMER_TRAIN and _EVALUATE: this client's gossamer_order.settings. They come from the server, so
+  // validate them.
   const void* settings;
   size_t settings_size;
   // The DP-SGD steps of a GOSSAMER_TRAIN with privacy.placement = example, else null. Valid until answered.
@@ -180,14 +179,13 @@ typedef struct gossamer_result {
   double accuracy;                 // after an evaluation, 0 to 1
   const gossamer_metric* metrics;  // at most 32
   size_t metric_count;
-  // Since 1.1:
   // A client's state for its next requests, such as an optimizer's moments; null leaves it unchanged, as do
   // gossamer_fail() and NaN in a private run. It is stored without noise in a simulation's checkpoints or on
   // the site's disk, and is never sent. It must not depend on another client's data.
   const void* state;
   size_t state_size;
   uint32_t missing;  // bits for metrics that the loop has not measured; they are recorded as null
-  // Since 1.6, after training. A run that does not support a given field ends with GOSSAMER_ERROR_CONFIG.
+  // After training. A run that does not support one of the next fields ends with GOSSAMER_ERROR_CONFIG.
   double weight;  // replaces `examples` in the mean; 0: not given
   // GOSSAMER_BOOL masks, with the names and shapes of some tensors. Only the values marked true are sent, and
   // the server averages each value over the clients that have sent it.
@@ -211,7 +209,7 @@ int32_t gossamer_interface_version(void);
 
 // Returns the message of this thread's last error, valid until its next error; never null.
 const char* gossamer_last_error(void);
-// Since 1.6: these return the last error's code ("setting", "unset", "tensor", "gradient" or "differs") and
+// These return the last error's code ("setting", "unset", "tensor", "gradient" or "differs") and
 // its subject: the setting, tensor, or term in which a peer differs. Both are "" for an error without a code.
 const char* gossamer_last_error_code(void);
 const char* gossamer_last_error_subject(void);
@@ -230,8 +228,8 @@ gossamer_status gossamer_serve(const char* const* settings, size_t count, uint32
                                gossamer_handle** handle);
 // Opens a simulation of a server and all its clients, or of peers, in virtual time. Client k has examples[k]
 // examples, and skips its rounds without a request if that is 0. `clients` is data.clients. Settings of
-// addresses and security are ignored. Virtual time follows `examples` and the client.* settings, whatever the
-// loop does; named metrics count in bytes_up. Since 1.1.
+// addresses and security are ignored. Virtual time follows the results' `samples` if the first has them, and
+// otherwise `examples` and the client.* settings; named metrics count in bytes_up.
 //
 // Several requests are open at once: run.threads + 1, or up to 64 if the model is small. Load and answer them
 // by their ids; no result depends on the order. A straggler may be asked for a round again, with its newer
@@ -241,7 +239,7 @@ gossamer_status gossamer_simulate(const char* const* settings, size_t count, uin
 
 // Prepares a simulation for a loop that trains many clients at once. Call it before answering
 // GOSSAMER_DECLARE. The simulation keeps at least `open` requests open if it can. A request may be answered
-// without gossamer_load(), for a loop that has loaded another one with the same `model_checksum`. Since 1.5.
+// without gossamer_load(), for a loop that has loaded another one with the same `model_checksum`.
 //
 // Unless `size` is 0, requests to train come in batches of one round and one model. A batch comes once it has
 // `size` requests or the run needs one of its answers, and it is complete when no further request waits.
@@ -258,7 +256,7 @@ gossamer_status gossamer_load(gossamer_handle* handle, uint64_t request, const g
                               size_t count);
 
 // Begins a step of DP-SGD: draws each of the client's examples with the sampling rate. `indices` has room for
-// `examples` numbers, and gets *count of them, possibly none. Keep them secret. Since 1.6.
+// `examples` numbers, and gets *count of them, possibly none. Keep them secret.
 gossamer_status gossamer_draw_lot(gossamer_lots* lots, size_t examples, int64_t* indices, size_t* count);
 // Ends a step of DP-SGD, even for an empty lot. Adds noise to `sum`, the lot's summed clipped gradients (all
 // trained values, in any order), and divides by the lot size. An update before the last step is not sent, and
@@ -271,7 +269,7 @@ gossamer_status gossamer_add_noise(gossamer_lots* lots, float* sum, size_t count
 gossamer_status gossamer_answer(gossamer_handle* handle, uint64_t request, const gossamer_result* result);
 
 // Calls gossamer_answer() for each request and its result in turn, up to the first error, and sets *answered
-// to the number of those before it. It saves calls in a language in which they are slow. Since 1.6.
+// to the number of those before it. It saves calls in a language in which they are slow.
 gossamer_status gossamer_answer_all(gossamer_handle* handle, const uint64_t* requests,
                                     const gossamer_result* const* results, size_t count, size_t* answered);
 
@@ -284,7 +282,7 @@ gossamer_status gossamer_fail(gossamer_handle* handle, uint64_t request, const c
 // stays in the run. In a private run it sends zeros with noise, and under a secure sum it counts as lost in
 // this round. `state` is as in gossamer_result. `error` is null, or says why the work has failed: it is
 // logged, and a simulated client that is not private is excluded once its training has failed
-// cohort.max_failures times in a row. Since 1.3.
+// cohort.max_failures times in a row.
 gossamer_status gossamer_skip(gossamer_handle* handle, uint64_t request, const char* error, const void* state,
                               size_t state_size);
 
@@ -293,17 +291,17 @@ gossamer_status gossamer_skip(gossamer_handle* handle, uint64_t request, const c
 // still needs gossamer_answer() or gossamer_fail() to free the request's memory.
 gossamer_status gossamer_called_off(gossamer_handle* handle, uint64_t request, int32_t* called_off);
 
-// Gets the run's value of a setting, from GOSSAMER_DECLARE on. It is valid until gossamer_close(). Since 1.6,
-// settings whose names begin with "app." are your own, and the name "app." gives a JSON object of them all.
+// Gets the run's value of a setting, from GOSSAMER_DECLARE on. It is valid until gossamer_close().
+// Settings whose names begin with "app." are your own, and the name "app." gives a JSON object of them all.
 // "site.questions" gives the names that the site's policy lets your loop answer, as JSON; null allows all.
 gossamer_status gossamer_setting(gossamer_handle* handle, const char* key, const char** value);
 
 // Gets a file descriptor for poll() and select(), which is readable while a request or an error waits for
-// gossamer_next(). Do not read or close it. A client has none. Since 1.1.
+// gossamer_next(). Do not read or close it. A client has none.
 gossamer_status gossamer_descriptor(gossamer_handle* handle, int32_t* descriptor);
 
 // Ends a server or simulation early with a checkpoint, or lets a client leave. Returns at once. Go on calling
-// gossamer_next() until GOSSAMER_FINISHED, and answer the requests that are not cancelled. Since 1.1.
+// gossamer_next() until GOSSAMER_FINISHED, and answer the requests that are not cancelled.
 //
 // A synchronous simulation ends at once if no client's state or residual has changed in the open round.
 // Otherwise the loop completes that round, and peers complete the rounds that they were granted. If a
@@ -312,7 +310,7 @@ gossamer_status gossamer_stop(gossamer_handle* handle);
 
 // After a simulation's GOSSAMER_FINISHED: gets the last gossamer_result.state of the first client from
 // *client on that has one, and sets *client to its id. *size is 0 if there is none. The bytes are valid until
-// the next call of this function. Since 1.7.
+// the next call of this function.
 gossamer_status gossamer_next_state(gossamer_handle* handle, int64_t* client, const void** state,
                                     size_t* size);
 
@@ -320,9 +318,9 @@ gossamer_status gossamer_next_state(gossamer_handle* handle, int64_t* client, co
 // which may be null.
 void gossamer_close(gossamer_handle* handle);
 
-// The `parts` of gossamer_strategy(). Since 1.6, like all declarations up to gossamer_reply().
+// The `parts` of gossamer_strategy().
 enum { GOSSAMER_PLANS = 1, GOSSAMER_AGGREGATES = 2, GOSSAMER_UPDATES = 4 };
-// Since 1.7: GOSSAMER_PLAN_EVALUATION comes before the clients evaluate, and is answered like GOSSAMER_PLAN.
+// GOSSAMER_PLAN_EVALUATION comes before the clients evaluate, and is answered like GOSSAMER_PLAN.
 enum { GOSSAMER_PLANS_EVALUATIONS = 8 };
 
 // Lets the loop of a server or simulation make the decisions of synchronous rounds (docs/strategies.md). Call
@@ -396,8 +394,8 @@ typedef void (*gossamer_log_function)(void* context, int32_t level, const char* 
 // standard error.
 void gossamer_set_log(gossamer_log_function function, void* context);
 
-// All that follows is since 1.1. A string that a function returns is valid until the thread's next call of
-// the same function.
+// A string that one of the following functions returns is valid until the thread's next call of the same
+// function.
 
 // Queues the log for gossamer_next_log(), in place of gossamer_set_log(), so that the library never calls
 // back. The queue has the newest 10,000 lines of this level or higher.
@@ -437,7 +435,7 @@ gossamer_status gossamer_account(const char* const* settings, size_t count, cons
 // secure aggregation it has the path of the "roster", and those of the clients' "signing_keys".
 gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char** json);
 
-// Since 1.6: runs `gossamer check`, `enrol`, `admit`, `revoke` or `audit`, with the words after its name, and
+// Runs `gossamer check`, `enrol`, `admit`, `revoke` or `audit`, with the words after its name, and
 // with settings as for gossamer_join(). Gets the lines that it prints, also after an error.
 gossamer_status gossamer_command(const char* name, const char* const* words, size_t word_count,
                                  const char* const* settings, size_t count, const char** output);
@@ -446,8 +444,6 @@ gossamer_status gossamer_command(const char* name, const char* const* words, siz
 // Gossamer's "version". Each setting also has its "use" with a loop of your own: "honoured", "advice",
 // "limited" or "built_in".
 gossamer_status gossamer_list(const char** json);
-
-// All that follows is since 1.2.
 
 // A data-parallel peer: one of data.clients processes that train copies of one model, and may fail and join
 // (docs/data_parallel.md). The rules for handles hold for it too.
@@ -478,7 +474,7 @@ typedef struct gossamer_news {
   size_t state_size;
   int64_t members;              // _SUMMED: the number of peers in the all-reduce
   const uint8_t* has_gradient;  // _SUMMED: per declared tensor, 1 if any peer had a gradient
-  // Since 1.4, for _SUMMED.
+  // The next fields are for _SUMMED.
   const uint8_t* ranks;  // per client.id: 0 if absent, 1 if its weight was 0, and 2 otherwise
   int32_t is_void;       // the all-reduce is discarded; see gossamer_peer_end()
 } gossamer_news;
@@ -493,7 +489,7 @@ typedef struct gossamer_step {
   double weight;           // in the mean, such as the number of examples; 0: the peer only receives
   double loss;             // only esgd needs it; otherwise it may be NaN
   const char* terms;       // for this step, such as the learning rate; not compared with local steps
-  int32_t is_void;         // since 1.4: discards the all-reduce, as in gossamer_peer_end()
+  int32_t is_void;         // discards the all-reduce, as in gossamer_peer_end()
 } gossamer_step;
 
 // Opens peer client.id, whose rendezvous is at server.connect. The peer hosts the rendezvous whenever it can
@@ -524,7 +520,7 @@ gossamer_status gossamer_peer_leave(gossamer_peer* peer);
 // Leaves at once, and frees the peer, which may be null.
 void gossamer_peer_close(gossamer_peer* peer);
 
-// Since 1.4: a peer whose all-reduces run while it computes. In place of gossamer_peer_start(), call
+// A peer whose all-reduces run while it computes. In place of gossamer_peer_start(), call
 // gossamer_peer_add() for each bucket in the order of their indices, and then gossamer_peer_end(). With local
 // steps a bucket is a fragment (algorithm.diloco.fragments), and an all-reduce has one; they take turns.
 // Gradients that are not finite reach all peers; with compression that tensor's mean is then NaN.

@@ -1,4 +1,6 @@
-// Predicts whether a private run can learn, before it begins (docs/internals/forecast.md).
+// Predicts whether a private run can learn, from its settings and its number of weights alone. The noise of N
+// steps grows with the root of N, and the signal with N; a run is warned if their ratio is too large. The
+// constants fit one model, so silence promises nothing.
 #pragma once
 
 #include <cstddef>

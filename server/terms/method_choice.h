@@ -31,6 +31,7 @@ class MethodChoice {
   struct Settings {
     std::size_t methods = 1;  // the number of methods, at most kMost; a higher index sends less
     std::int64_t rounds = 5;  // rounds per method in a lap; at most kMost
+    // Fits the extra rounds of one_bit and top_k at 1% on MNIST, and overstates those of sparser messages.
     double drag = 0.07;
   };
   static constexpr std::size_t kMost = 16;

@@ -112,9 +112,8 @@ class Quick(Experiments):
                    + claim("some", "main >= 0%") + claim("none", "best other >= 0%"))
         self.table("--seeds", "1", "--only", "main", "--set", "each.tau=2,4")
         self.call("report", "own.experiment", "--seeds", "1", "--out", "report")
-        for folder in "docs", "experiments/results":
-            (self.top / folder).mkdir(parents=True)
-        page = self.top / "docs/claims.md"
+        page = self.top / "experiments/results/README.md"
+        page.parent.mkdir(parents=True)
         page.write_text("<!-- experiment own: main -->\n<!-- end -->\n")
         script = shutil.copy(pathlib.Path(__file__).parents[2] / "experiments/publish.py", self.top / "experiments")
         subprocess.run([sys.executable, script, self.top / "report"], check=True, timeout=LIMIT_S)

@@ -3,7 +3,9 @@
 #include <ATen/Parallel.h>
 
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
+#include <format>
 #include <utility>
 
 #include "cli/run/model_files.h"
@@ -85,6 +87,13 @@ void announce_remeasured_scale(const Options& given, const SavedModel& saved) {
   } else {
     log_info(measured + ", which has to be as in the run");
   }
+}
+
+void announce_guarantee(const std::string& file, const PrivacyGuarantee& guarantee) {
+  const double epsilon = std::ceil(100 * guarantee.epsilon.value_or(INFINITY)) / 100;
+  log_info(std::format(
+      "{} states epsilon {} at delta {} for each {}{}{}", file, epsilon, guarantee.delta, guarantee.unit,
+      guarantee.not_covered.empty() ? "" : "; not covered: ", joined(guarantee.not_covered)));
 }
 
 void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
@@ -176,6 +185,7 @@ SavedModel open_saved_model(const CommandLine& line, const std::string& file) {
       saved.model || (!facts.is_safetensors && describe_from_sibling_file(line.options, saved));
   if (saved.is_described) {
     if (const std::string warning = saved.model->warning(); !warning.empty()) log_warning(warning);
+    if (saved.description.privacy) announce_guarantee(file, *saved.description.privacy);
     complete_description(line, saved);
   } else {
     describe_by_configuration(line, saved);

@@ -86,7 +86,7 @@ ProgramRun::ProgramRun(const CommandLine& line)
     const bool is_first = !was_stopped();
     if (!stop.requested()) return false;
     if (is_first && command_ == "simulate")
-      log_info("stopping, which may take the rest of the round; a second signal ends the program at once");
+      log_info("stopping, which may take up to two rounds; a second signal ends the program at once");
     return true;
   };
   written = [](const RunFolder& folder) {

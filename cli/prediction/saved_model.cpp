@@ -91,9 +91,11 @@ void announce_remeasured_scale(const Options& given, const SavedModel& saved) {
 
 void announce_guarantee(const std::string& file, const PrivacyGuarantee& guarantee) {
   const double epsilon = std::ceil(100 * guarantee.epsilon.value_or(INFINITY)) / 100;
-  log_info(std::format(
-      "{} states epsilon {} at delta {} for each {}{}{}", file, epsilon, guarantee.delta, guarantee.unit,
-      guarantee.not_covered.empty() ? "" : "; not covered: ", joined(guarantee.not_covered)));
+  std::vector<std::string> uncovered = guarantee.not_covered;
+  // These two concern other files of the run.
+  std::erase_if(uncovered, [](const std::string& name) { return name == "records" || name == "states"; });
+  log_info(std::format("{} states epsilon {} at delta {} for each {}{}{}", file, epsilon, guarantee.delta,
+                       guarantee.unit, uncovered.empty() ? "" : "; not covered: ", joined(uncovered)));
 }
 
 void describe_by_configuration(const CommandLine& line, SavedModel& saved) {

@@ -220,6 +220,8 @@ class Parser {
     if (std::isfinite(narrow)) return narrow;
     const bool missing = is_missing_number(field);
     if (missing && wanted_.may_miss) return NAN;
+    if (!missing && wanted_.unlabelled_features > 0)  // no setting changes a trained model's columns
+      refuse(shown(field) + "; expected a finite number in column " + name_of(feature));
     refuse(shown(field) + "; expected a finite number" +
            (missing ? kMissingHint
             : value ? ""

@@ -129,8 +129,11 @@ class Hospitals(Page):
         self.shell(self.simulations["server"])
         (self.top / "new.csv").write_text("66,1,4,150,270,0,2,105,1,2.6,2,?,?\n")
         (self.top / "runs/server/model.safetensors").rename(self.top / "given.safetensors")
-        self.assertIn("given.safetensors states epsilon 4 at delta 1e-05 for each example; not covered: records\n",
+        self.assertIn("given.safetensors states epsilon 4 at delta 1e-05 for each example\n",
                       self.shell("gossamer predict --model given.safetensors --input new.csv"))
+        (self.top / "new.csv").write_text("66,1,4,high,270,0,2,105,1,2.6,2,?,?\n")
+        self.assertIn("'high'; expected a finite number in column 4\nexit code 4",
+                      self.shell("gossamer predict --model given.safetensors --input new.csv || echo exit code $?"))
 
     def test_the_printed_commands_train_real_sites(self):
         _, keygen, server, client = re.findall(r"(?m)^ +(gossamer .*)", self.said.replace("ADDRESS", "127.0.0.1"))

@@ -6,7 +6,7 @@ from typing import Any
 from .errors import UsageError
 
 _TESTED = {"torch": "1.13 and 2.16", "lightning": "2.6", "pytorch_lightning": "2.6", "transformers": "5.27",
-           "accelerate": "1.16", "keras": "3.16", "flwr": "1.18 and 1.42"}
+           "accelerate": "1.16", "keras": "3.16", "flwr": "1.18 and 1.47"}
 
 
 def require(package: Any, owner: Any, names: str) -> None:

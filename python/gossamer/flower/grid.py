@@ -12,7 +12,6 @@ from concurrent.futures import Future, wait
 from typing import Any
 
 from flwr.common import Message, RecordDict
-from flwr.common.constant import ErrorCode
 from flwr.server import Grid
 
 from ..errors import RunError, UsageError
@@ -36,10 +35,10 @@ def _reply_to(header: Message, answer: nodes.Answer) -> Message:
 
 def _reply_or_timeout(header: Message, answer: nodes.Answer | None, pulled_at: float) -> Message | None:
     if pulled_at >= _expiry_time(header):
-        return _reply_to(header, nodes.error_answer("the message's ttl has passed", ErrorCode.MESSAGE_UNAVAILABLE))
+        return _reply_to(header, nodes.error_answer("the message's ttl has passed", nodes.MESSAGE_UNAVAILABLE))
     reply = None if answer is None else _reply_to(header, answer)
     if reply is not None and pulled_at > _expiry_time(reply):
-        return _reply_to(header, nodes.error_answer("the reply's ttl has passed", ErrorCode.REPLY_MESSAGE_UNAVAILABLE))
+        return _reply_to(header, nodes.error_answer("the reply's ttl has passed", nodes.REPLY_UNAVAILABLE))
     return reply
 
 

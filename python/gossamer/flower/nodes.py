@@ -12,6 +12,7 @@ from .apps import Project
 
 RUN_ID = 1
 SERVER_NODE, FIRST_NODE = 1, 1000  # Flower reserves the lowest ids
+MESSAGE_UNAVAILABLE, REPLY_UNAVAILABLE = 3, 4  # error codes for which Flower 1.47 has no names
 
 
 class Answer(NamedTuple):

@@ -15,7 +15,7 @@ from google.protobuf.message import DecodeError  # type: ignore[import, unused-i
 from ..questions import Sites
 from ..questions.asking import SILENT
 from ..questions.site import Functions
-from .nodes import Answer, Node, PendingMessage, error_answer, to_answer
+from .nodes import REPLY_UNAVAILABLE, Answer, Node, PendingMessage, error_answer, to_answer
 
 _QUESTION = "flower.message"
 # How long to collect messages into one batch: a strategy of the older API sends each from a thread of its own.
@@ -99,7 +99,7 @@ class RealNodes:
         if reason != SILENT:
             return error_answer(reason)
         is_late = client in self.connected()
-        return error_answer(reason, ErrorCode.REPLY_MESSAGE_UNAVAILABLE if is_late else ErrorCode.NODE_UNAVAILABLE)
+        return error_answer(reason, REPLY_UNAVAILABLE if is_late else ErrorCode.NODE_UNAVAILABLE)
 
     def _exchange(self, taken: list[PendingMessage]) -> dict[int, Answer]:
         received = self._sites.ask_each(_QUESTION, {sent.client: sent.encoded for sent in taken},

@@ -49,9 +49,10 @@ void drop_empty_owners(LabelledExamples& examples) {
 
 void log_missing_values(const Options& options, const ExampleSet& train, const ExampleSet& test) {
   if (train.is_on_demand() || test.is_on_demand()) return;
-  const std::int64_t missing = count_missing(train).values + count_missing(test).values;
+  const MissingCount in_train = count_missing(train), in_test = count_missing(test);
+  const std::int64_t missing = in_train.values + in_test.values;
   if (missing == 0) return;
-  const std::int64_t values = (train.size() + test.size()) * train.shape().feature_count();
+  const std::int64_t values = in_train.all_values + in_test.all_values;
   log_info("data.missing = mean: " + std::to_string(missing) + " of " + std::to_string(values) +
            " values are missing and replaced by " +
            (!options.text("data.fill").empty() ? "data.fill"

@@ -40,6 +40,18 @@ std::vector<float> parse_fill_values(const Options& options, std::size_t feature
   return fill;
 }
 
+std::vector<std::size_t> first_features_of_columns(const ExampleShape& shape) {
+  std::vector<std::size_t> firsts;
+  for (std::size_t feature = 0; std::cmp_less(feature, shape.feature_count());) {
+    const std::size_t column = firsts.size();
+    firsts.push_back(feature);
+    const std::size_t categories =
+        column < shape.names.size() ? parse_column(shape.names[column]).categories.size() : 0;
+    feature += std::max(1UZ, categories);
+  }
+  return firsts;
+}
+
 }  // namespace
 
 MissingRule missing_rule(const Options& options) {
@@ -80,9 +92,12 @@ bool is_missing_number(std::string_view field) {
 MissingCount count_missing(const ExampleSet& examples) {
   MissingCount count;
   if (examples.shape().kind == FeatureKind::pixels) return count;
+  const std::vector<std::size_t> columns = first_features_of_columns(examples.shape());
+  count.all_values = examples.size() * std::ssize(columns);
   std::uint32_t index = 0;
   for_each_example(examples, [&](std::span<const float> features) {
-    const auto missing = std::ranges::count_if(features, [](float value) { return std::isnan(value); });
+    const auto missing =
+        std::ranges::count_if(columns, [&](std::size_t f) { return std::isnan(features[f]); });
     if (missing > 0) count.examples.push_back(index);
     count.values += missing;
     ++index;

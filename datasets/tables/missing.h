@@ -29,8 +29,10 @@ std::span<const std::string_view> missing_words();
 // "none" and spreadsheet errors, which may be names in other columns.
 bool is_missing_number(std::string_view field);
 
+// A column of categories counts as one value, however many features it has.
 struct MissingCount {
   std::int64_t values = 0;
+  std::int64_t all_values = 0;
   std::vector<std::uint32_t> examples;  // indices of the examples with a missing value
 };
 MissingCount count_missing(const ExampleSet& examples);

@@ -103,6 +103,18 @@ TEST_F(Missing, LeavesItsExampleOut) {
               HasSubstr("no test example has all its values"));
 }
 
+TEST_F(Missing, ACategoryCountsAsOneValue) {
+  folder_.write("site.csv", "ward,age,label\nx,5,0\ny,7,1\nz,5,0\nx,7,1\n");
+  folder_.write("test.csv", "ward,age,label\nx,6,0\n");
+  Options drop = options({{"data.missing", "drop"}, {"data.columns", "ward=x|y|z,age"}});
+  const auto data = make_dataset(drop);
+  const auto rows = read_unlabelled(drop, *data, folder_.write("new.csv.txt", "ward,age\nNA,1\ny,2\nz,NA\n"));
+  const MissingCount count = count_missing(*rows);
+  EXPECT_EQ(count.values, 2);
+  EXPECT_EQ(count.all_values, 6);
+  EXPECT_THAT(count.examples, ElementsAre(0, 2));
+}
+
 TEST_F(Missing, AClientWithoutACompleteExampleIsNone) {
   folder_.write("site.csv", "site,a,label\nA,1,0\nB,,1\nC,2,1\nC,3,0\n,4,0\n");
   folder_.write("test.csv", "a,label\n1,0\n");

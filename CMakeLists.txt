@@ -15,6 +15,7 @@ include(GossamerRuntime)       # the compiler's C++ library, for an installation
 # The order is the dependency direction; gossamer_library() refuses a link line that points the other way.
 add_subdirectory(core)
 add_subdirectory(compression)
+add_subdirectory(gpu)
 add_subdirectory(privacy)
 add_subdirectory(comms)
 add_subdirectory(datasets)

@@ -39,7 +39,7 @@ if(GOSSAMER_WITH_TORCH)
     LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_models gossamer_session
     PACKAGES PkgConfig::HWY)
   if(GOSSAMER_HAVE_CUDA)
-    target_link_libraries(gossamer_client PRIVATE gossamer_compression_cuda)
+    target_link_libraries(gossamer_client PRIVATE gossamer_cuda)
     set_source_files_properties(device.cpp PROPERTIES COMPILE_DEFINITIONS GOSSAMER_HAVE_CUDA)
   endif()
   # Alone, since it depends on CUDA. Tests link their own build of it.

@@ -18,7 +18,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #ifdef GOSSAMER_HAVE_CUDA
-#include "compression/cuda/encoder.h"
+#include "gpu/cuda/encoder.h"
 #endif
 
 namespace gossamer {

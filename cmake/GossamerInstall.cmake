@@ -4,7 +4,7 @@ include(CMakePackageConfigHelpers)
 # Both from this build and from an installation: target_link_libraries(... Gossamer::gossamer), and headers named
 # <gossamer/torch.h>.
 set(headers ${PROJECT_BINARY_DIR}/include)
-set(ours core compression privacy comms datasets models client server peers simulation pipeline engine cli)
+set(ours core compression gpu privacy comms datasets models client server peers simulation pipeline engine cli)
 list(TRANSFORM ours REPLACE ".+" "${PROJECT_SOURCE_DIR}/\\0/*.h")
 file(GLOB_RECURSE ours CONFIGURE_DEPENDS ${ours})
 add_custom_command(OUTPUT ${headers}/written

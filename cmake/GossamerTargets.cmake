@@ -1,13 +1,14 @@
 # One library a folder (two where a part needs libtorch and a part does not), linked only downwards:
 #
-#   core <- compression, privacy, comms, datasets <- models <- client, server <- peers <- simulation <- pipeline
-#        <- engine <- cli
+#   core <- compression, privacy, comms, datasets <- gpu <- models <- client, server <- peers <- simulation
+#        <- pipeline <- engine <- cli
 #
 # The table says what each may link; anything else ends the configuration.
 set(GOSSAMER_MAY_LINK_gossamer_core "")
 set(GOSSAMER_MAY_LINK_gossamer_compression gossamer_core)
-set(GOSSAMER_MAY_LINK_gossamer_compression_cuda gossamer_core gossamer_compression)
-set(GOSSAMER_MAY_LINK_gossamer_compression_bench gossamer_core gossamer_compression gossamer_compression_cuda)
+set(GOSSAMER_MAY_LINK_gossamer_gpu_descriptions gossamer_core gossamer_compression)
+set(GOSSAMER_MAY_LINK_gossamer_cuda gossamer_gpu_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_compression_bench gossamer_core gossamer_compression gossamer_cuda)
 set(GOSSAMER_MAY_LINK_gossamer_privacy gossamer_core gossamer_secure_sum)
 set(GOSSAMER_MAY_LINK_gossamer_secure_sum gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_web gossamer_core)

@@ -2,7 +2,7 @@
 set(kernels bounded_error.cpp eden.cpp esgd.cpp half.cpp int8.cpp large_values.cpp momentum_correction.cpp one_bit.cpp powersgd.cpp qsgd.cpp
             rotation.cpp sketched.cpp terngrad.cpp wangni.cpp whole_numbers.cpp)
 gossamer_library(gossamer_compression
-  SOURCES adacomp.cpp choice.cpp cuda/plan.cpp density.cpp dgc.cpp error_feedback.cpp low_rank.cpp matrix_profile.cpp model_codec.cpp none.cpp pieces.cpp random_k.cpp registry.cpp scaled.cpp shrunk.cpp
+  SOURCES adacomp.cpp choice.cpp density.cpp dgc.cpp error_feedback.cpp low_rank.cpp matrix_profile.cpp model_codec.cpp none.cpp pieces.cpp random_k.cpp registry.cpp scaled.cpp shrunk.cpp
           sparse_floats.cpp sparse_indices.cpp summed_form.cpp tensor_ways.cpp threshold.cpp top_k.cpp travelling_part.cpp ${kernels}
           pruning/mask_code.cpp pruning/packing.cpp pruning/prunable.cpp structured_updates.cpp narrow_models.cpp
           nearest_ternary.cpp one_bit_matrix.cpp sparse_signs.cpp partial_update.cpp qsgd_schedule.cpp state_migration.cpp
@@ -11,19 +11,7 @@ gossamer_library(gossamer_compression
 
 set(bench_links gossamer_compression)
 if(GOSSAMER_HAVE_CUDA)
-  list(APPEND bench_links gossamer_compression_cuda)
-  # nvcc sees the jobs and nothing else of ours. The bits of the processor: nothing fused, everything rounded as IEEE 754
-  # says. C++20 is the newest that nvcc has.
-  add_library(gossamer_compression_kernels OBJECT cuda/kernels.cu)
-  target_include_directories(gossamer_compression_kernels PRIVATE ${PROJECT_SOURCE_DIR})
-  # Relaxed: constexpr functions are the GPU's, too.
-  target_compile_options(gossamer_compression_kernels PRIVATE --expt-relaxed-constexpr
-    --fmad=false --ftz=false --prec-div=true --prec-sqrt=true -Xcompiler=-Wall,-Wextra -Wno-deprecated-gpu-targets)
-  set_target_properties(gossamer_compression_kernels PROPERTIES CUDA_STANDARD 20)
-  gossamer_library(gossamer_compression_cuda
-    SOURCES cuda/bench.cpp cuda/device.cpp cuda/device_method.cpp cuda/encoder.cpp $<TARGET_OBJECTS:gossamer_compression_kernels>
-    LINKS gossamer_compression PACKAGES CUDA::cudart_static)
-  set_target_properties(gossamer_compression_cuda PROPERTIES LINKER_LANGUAGE CXX)
+  list(APPEND bench_links gossamer_cuda)
 endif()
 
 gossamer_library(gossamer_compression_bench

@@ -13,7 +13,7 @@
 #include "compression/methods.h"
 #include "core/error.h"
 #ifdef GOSSAMER_HAVE_CUDA
-#include "compression/cuda/bench.h"
+#include "gpu/cuda/bench.h"
 #endif
 
 namespace gossamer {

@@ -1,12 +1,12 @@
 // Messages of vectors on a GPU against those of the processor, with what the sender keeps from one to the
 // next.
-#include "compression/cuda/encoder.h"
+#include "gpu/cuda/encoder.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 
-#include "compression/cuda/device.h"
+#include "gpu/cuda/device.h"
 #include "compression/methods.h"
 #include "tests/compression/device_cases.h"
 

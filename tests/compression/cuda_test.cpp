@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "compression/cuda/device_method.h"
+#include "gpu/cuda/device_method.h"
 #include "core/error.h"
 #include "tests/compression/device_cases.h"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "compression/compressor.h"
-#include "compression/cuda/plan.h"
+#include "gpu/cuda/plan.h"
 
 // What the kernels for CUDA are compared with those for the processor on, by loops in the place of threads
 // (cuda_jobs_test.cpp) and on a GPU (cuda_test.cpp).

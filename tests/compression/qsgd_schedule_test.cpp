@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "compression/cuda/plan.h"
+#include "gpu/cuda/plan.h"
 #include "core/error.h"
 #include "tests/compression/messages.h"
 

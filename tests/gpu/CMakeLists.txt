@@ -22,7 +22,7 @@ if(GOSSAMER_HAVE_CUDA OR NOT TARGET Boost::context)
 endif()
 
 # The kernels as C++, line by line.
-set(cuda ${PROJECT_SOURCE_DIR}/compression/cuda)
+set(cuda ${PROJECT_SOURCE_DIR}/gpu/cuda)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${cuda}/kernels.cu)
 file(READ ${cuda}/kernels.cu kernels)
 string(REGEX REPLACE "([a-z_]+)<<<([^\n]*)>>>([^\n]*);" "fibres::launch_on_fibres(\\2, [=] { \\1\\3; });" kernels "${kernels}")
@@ -32,7 +32,7 @@ add_library(cuda_on_fibres STATIC EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/k
   ${cuda}/device.cpp ${cuda}/device_method.cpp ${cuda}/encoder.cpp)
 target_include_directories(cuda_on_fibres PUBLIC stand_ins)
 target_compile_options(cuda_on_fibres PRIVATE -O1 -fno-strict-aliasing)
-target_link_libraries(cuda_on_fibres PUBLIC gossamer_flags gossamer_compression Boost::context)
+target_link_libraries(cuda_on_fibres PUBLIC gossamer_flags gossamer_gpu_descriptions Boost::context)
 
 gossamer_test(kernels_on_fibres_tests LABELS unit slow TIMEOUT 600
   SOURCES fibres_test.cpp ../compression/cuda_encoder_test.cpp ../compression/cuda_test.cpp LINKS cuda_on_fibres)

@@ -7,8 +7,8 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "compression/cuda/device_method.h"
-#include "compression/cuda/encoder.h"
+#include "gpu/cuda/device_method.h"
+#include "gpu/cuda/encoder.h"
 #include "tests/compression/device_cases.h"
 #include "tests/support/folders.h"
 
@@ -60,7 +60,7 @@ TEST(Fibres, MissEachBarrierThatIsRemoved) {
   ASSERT_TRUE(all_have_bits_of_cpu());
   std::set<int> lines = fibres::record().barrier_lines;
   // These only matter to a job that calls largest() or prefix() twice in a row, as none does.
-  std::ifstream source(source_folder() / "compression/cuda/kernels.cu");
+  std::ifstream source(source_folder() / "gpu/cuda/kernels.cu");
   std::string text;
   for (int line = 1; std::getline(source, text); ++line) {
     if (text.ends_with("// before the next use of it")) lines.erase(line);

@@ -1,4 +1,4 @@
-// A stand-in for the part of CUDA's runtime that compression/cuda calls; fibres.h describes it.
+// A stand-in for the part of CUDA's runtime that gpu/cuda calls; fibres.h describes it.
 #pragma once
 
 #include <cstddef>

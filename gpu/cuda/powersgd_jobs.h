@@ -1,7 +1,7 @@
 // PowerSGD: P = M Q by rows, P made orthonormal by one team, Q = M^T P by blocks of rows.
 #pragma once
 
-#include "compression/cuda/memory.h"
+#include "gpu/cuda/memory.h"
 #include "compression/powersgd.h"
 
 namespace gossamer::cuda {

@@ -1,8 +1,8 @@
-#include "compression/cuda/device_method.h"
+#include "gpu/cuda/device_method.h"
 
 #include <stdexcept>
 
-#include "compression/cuda/kernels.h"
+#include "gpu/cuda/kernels.h"
 
 namespace gossamer::cuda {
 

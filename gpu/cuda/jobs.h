@@ -18,13 +18,13 @@
 // message, which know what they have in common from Choosing.
 #pragma once
 
-#include "compression/cuda/dense_jobs.h"
-#include "compression/cuda/half_jobs.h"
-#include "compression/cuda/index_jobs.h"
-#include "compression/cuda/level_jobs.h"
-#include "compression/cuda/norm_jobs.h"
-#include "compression/cuda/one_bit_jobs.h"
-#include "compression/cuda/powersgd_jobs.h"
-#include "compression/cuda/random_jobs.h"
-#include "compression/cuda/sparse_choice_jobs.h"
-#include "compression/cuda/terngrad_jobs.h"
+#include "gpu/cuda/dense_jobs.h"
+#include "gpu/cuda/half_jobs.h"
+#include "gpu/cuda/index_jobs.h"
+#include "gpu/cuda/level_jobs.h"
+#include "gpu/cuda/norm_jobs.h"
+#include "gpu/cuda/one_bit_jobs.h"
+#include "gpu/cuda/powersgd_jobs.h"
+#include "gpu/cuda/random_jobs.h"
+#include "gpu/cuda/sparse_choice_jobs.h"
+#include "gpu/cuda/terngrad_jobs.h"

@@ -1,7 +1,7 @@
 // How the jobs (jobs.h) read and write memory: four floats at a time where they lie right for that.
 #pragma once
 
-#include "compression/cuda/arithmetic.h"
+#include "gpu/cuda/arithmetic.h"
 
 namespace gossamer::cuda {
 

@@ -1,12 +1,12 @@
 // What is CUDA's about the jobs: how threads wait for one another, and launches. The arithmetic has to give
 // the bits that the processor gives, so this file is compiled without fused multiply-add and with exact
 // divisions and square roots (CMakeLists.txt).
-#include "compression/cuda/kernels.h"
+#include "gpu/cuda/kernels.h"
 
 #include <climits>
 #include <type_traits>
 
-#include "compression/cuda/check.h"
+#include "gpu/cuda/check.h"
 
 namespace gossamer::cuda {
 namespace {

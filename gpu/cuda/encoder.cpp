@@ -1,12 +1,12 @@
-#include "compression/cuda/encoder.h"
+#include "gpu/cuda/encoder.h"
 
 #include <algorithm>
 #include <stdexcept>
 #include <utility>
 #include <vector>
 
-#include "compression/cuda/device_method.h"
-#include "compression/cuda/kernels.h"
+#include "gpu/cuda/device_method.h"
+#include "gpu/cuda/kernels.h"
 
 namespace gossamer::cuda {
 namespace {

@@ -1,4 +1,4 @@
-#include "compression/cuda/device.h"
+#include "gpu/cuda/device.h"
 
 #include "core/error.h"
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "compression/cuda/check.h"
+#include "gpu/cuda/check.h"
 
 // What is owned on a CUDA device, the one that is the calling thread's. What fails throws RunError.
 namespace gossamer::cuda {

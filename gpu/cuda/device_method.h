@@ -7,8 +7,8 @@
 #include <span>
 #include <string>
 
-#include "compression/cuda/device.h"
-#include "compression/cuda/plan.h"
+#include "gpu/cuda/device.h"
+#include "gpu/cuda/plan.h"
 #include "compression/method.h"
 
 namespace gossamer::cuda {

@@ -1,4 +1,4 @@
-#include "compression/cuda/bench.h"
+#include "gpu/cuda/bench.h"
 
 #include <algorithm>
 #include <array>

@@ -2,7 +2,7 @@
 // takes the residual and the momentum in.
 #pragma once
 
-#include "compression/cuda/prefix.h"
+#include "gpu/cuda/prefix.h"
 
 namespace gossamer::cuda {
 

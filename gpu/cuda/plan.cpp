@@ -1,4 +1,4 @@
-#include "compression/cuda/plan.h"
+#include "gpu/cuda/plan.h"
 
 #include <algorithm>
 #include <cmath>

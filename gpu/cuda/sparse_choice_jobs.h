@@ -2,7 +2,7 @@
 // digits of the magnitudes, whose bits are ordered as they are; then the chosen ones, in order.
 #pragma once
 
-#include "compression/cuda/sparse_jobs.h"
+#include "gpu/cuda/sparse_jobs.h"
 
 namespace gossamer::cuda {
 

@@ -4,7 +4,7 @@
 #include <span>
 #include <vector>
 
-#include "compression/cuda/device_method.h"
+#include "gpu/cuda/device_method.h"
 #include "core/buffers.h"
 
 namespace gossamer::cuda {

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "compression/cuda/memory.h"
+#include "gpu/cuda/memory.h"
 
 namespace gossamer::cuda {
 

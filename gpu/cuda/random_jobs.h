@@ -1,6 +1,6 @@
 #pragma once
 
-#include "compression/cuda/memory.h"
+#include "gpu/cuda/memory.h"
 #include "compression/random_subset.h"
 
 namespace gossamer::cuda {

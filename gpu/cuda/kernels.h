@@ -2,7 +2,7 @@
 
 #include <cuda_runtime_api.h>
 
-#include "compression/cuda/jobs.h"
+#include "gpu/cuda/jobs.h"
 
 namespace gossamer::cuda {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <type_traits>
 
-#include "compression/cuda/jobs.h"
+#include "gpu/cuda/jobs.h"
 #include "compression/dgc_schedule.h"
 #include "compression/matrix.h"
 #include "compression/method.h"

@@ -31,6 +31,7 @@ struct StoredRun {
     if (commit == "9c9de6eb" && (name == "server_dgc" || name == "gossip_dgc" || name == "init_arrays"))
       return true;
     if (commit == "df956d1b" && (name == "server_top_k" || name == "sync_sgd_auto")) return true;
+    if (name == "changed") return true;
     return name == "table" || name == "private_seeded" || (name == "secure" && commit == "e41dd70c");
   }
 };
@@ -79,6 +80,12 @@ std::vector<StoredRun> stored_runs() {
     runs.push_back({"df956d1b", name});
   }
   runs.push_back({"df956d1b", "sync_sgd_auto", true});
+  for (const StoredRun& run : std::vector(runs)) {
+    if (run.commit == "df956d1b") runs.push_back({"5cf4e0fb", run.name});
+  }
+  for (const char* name : {"changed", "diloco", "eamsgd", "feddyn", "fedprox_adam", "gossip_eden", "scaffold",
+                           "server_eden", "sync_sgd_eden"})
+    runs.push_back({"5cf4e0fb", name});
   return runs;
 }
 
@@ -197,7 +204,7 @@ INSTANTIATE_TEST_SUITE_P(Stored, ReleasedRun, ::testing::ValuesIn(stored_runs())
 TEST_F(Released, NoStoredRunIsLeftOut) {
   const std::vector<StoredRun> runs = stored_runs();
   for (const char* commit :
-       {"1699ff9", "caf5f53", "1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb", "df956d1b"}) {
+       {"1699ff9", "caf5f53", "1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb", "df956d1b", "5cf4e0fb"}) {
     const std::string table = read_file(released(commit) / "expected.tsv");
     EXPECT_EQ(std::ranges::count(runs, std::string(commit), &StoredRun::commit),
               std::ranges::count(table, '\n') - 1)
@@ -245,7 +252,7 @@ TEST_F(Released, ModelOfATablePredictsTheSame) {
 }
 
 TEST_F(Released, ModelFileAlonePredictsTheSame) {
-  for (const char* commit : {"1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb", "df956d1b"}) {
+  for (const char* commit : {"1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb", "df956d1b", "5cf4e0fb"}) {
     SCOPED_TRACE(commit);
     std::filesystem::remove(out);
     const std::filesystem::path stored = released(commit);

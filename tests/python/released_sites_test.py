@@ -79,5 +79,9 @@ class StudyOfDf956d1b(Study):
     stored = STORED.with_name("df956d1b") / "study"
 
 
+class StudyOf5cf4e0fb(Study):
+    stored = STORED.with_name("5cf4e0fb") / "study"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -118,5 +118,9 @@ class CommitDf956d1b(Release, unittest.TestCase):
         self.assert_resumes(RELEASED / "ba1adabc" / "strategy.py", self.stored / "strategy")
 
 
+class Commit5cf4e0fb(CommitDf956d1b):
+    commit = "5cf4e0fb"
+
+
 if __name__ == "__main__":
     unittest.main()

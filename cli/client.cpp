@@ -1,4 +1,10 @@
 // gossamer client: one client of a ZeroMQ server. Connects outwards only.
+#include <ATen/Parallel.h>
+#include <ATen/core/grad_mode.h>
+#include <ATen/ops/conv2d.h>
+#include <ATen/ops/mm.h>
+#include <ATen/ops/ones.h>
+
 #include <filesystem>
 #include <utility>
 
@@ -12,7 +18,6 @@
 #include "cli/run/dry_run.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
-#include "client/device.h"
 #include "client/participant.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -198,6 +203,16 @@ int run_client(const CommandLine& line) {
     }
     if (was_stopped()) return 0;
   }
+}
+
+// Runs a few operations of libtorch, with one thread and without autograd. Processes that are forked
+// afterwards share what libtorch sets up at its first ones.
+void use_torch_once() {
+  const at::NoGradGuard no_grad;  // autograd must not begin before a fork
+  at::set_num_threads(1);
+  const at::Tensor images = at::ones({2, 1, 8, 8});
+  static_cast<void>(at::mm(at::ones({8, 8}), at::ones({8, 8})).sum().item<float>());
+  static_cast<void>(at::conv2d(images, at::ones({2, 1, 3, 3})).relu().sum().item<float>());
 }
 
 }  // namespace

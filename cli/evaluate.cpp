@@ -8,7 +8,7 @@
 #include "cli/prediction/test_sets.h"
 #include "cli/stages/cut_prediction.h"
 #include "client/confusion_matrix.h"
-#include "client/device.h"
+#include "gpu/libtorch/device.h"
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/logging.h"

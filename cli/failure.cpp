@@ -2,9 +2,9 @@
 
 #include <cstdio>
 
-#include "client/device.h"
 #include "core/error.h"
 #include "core/text/printable.h"
+#include "gpu/libtorch/device.h"
 #include "models/machine_fault.h"
 #include "models/torch_reason.h"
 

@@ -8,7 +8,7 @@
 #include "cli/run/initial_model.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
-#include "client/device.h"
+#include "gpu/libtorch/device.h"
 #include "client/evaluator.h"
 #include "core/logging.h"
 #include "core/tuning.h"

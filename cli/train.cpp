@@ -18,7 +18,7 @@
 #include "cli/run/model_files.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
-#include "client/device.h"
+#include "gpu/libtorch/device.h"
 #include "client/evaluator.h"
 #include "client/participant.h"
 #include "client/trainers/federated_model.h"

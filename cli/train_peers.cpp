@@ -1,7 +1,7 @@
 // gossamer train where the ranks are peers: client k lives on rank k mod N; rank 0 keeps the run too.
 #include "cli/peers.h"
 #include "cli/run/shared_evaluation.h"
-#include "client/device.h"
+#include "gpu/libtorch/device.h"
 #include "comms/codec.h"
 #include "comms/collectives/mpi_link.h"
 #include "comms/mpi/mpi_transport.h"

@@ -1,9 +1,9 @@
 # Keys and rules of the clients' methods, and the code that these call. No libtorch.
 gossamer_library(gossamer_descriptions
   SOURCES
-    device_choice.cpp attacks/descriptions.cpp trainers/rules/client_options.cpp trainers/rules/descriptions.cpp
+    attacks/descriptions.cpp trainers/rules/client_options.cpp trainers/rules/descriptions.cpp
     trainers/rules/elastic_rules.cpp trainers/rules/line_search_rules.cpp trainers/rules/training_checks.cpp
-  LINKS gossamer_core gossamer_compression gossamer_comms gossamer_model_descriptions)
+  LINKS gossamer_core gossamer_compression gossamer_gpu_descriptions gossamer_comms gossamer_model_descriptions)
 
 # A client without its training loop, and without libtorch.
 gossamer_library(gossamer_session
@@ -18,7 +18,7 @@ gossamer_library(gossamer_session
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_client
     SOURCES
-      calibration.cpp client.cpp confusion_matrix.cpp device.cpp evaluator.cpp gathering.cpp participant.cpp
+      calibration.cpp client.cpp confusion_matrix.cpp evaluator.cpp gathering.cpp participant.cpp
       phase_handlers.cpp principal_components.cpp replica.cpp attacks/attacked_trainer.cpp attacks/label_flip.cpp
       attacks/registry.cpp trainers/algorithms/adaptive_tau.cpp trainers/algorithms/codistillation.cpp
       trainers/algorithms/downpour.cpp trainers/algorithms/dp_sgd.cpp trainers/algorithms/eamsgd.cpp
@@ -29,19 +29,15 @@ if(GOSSAMER_WITH_TORCH)
       trainers/batches/poisson_lots.cpp trainers/client_training.cpp trainers/clipping/clipped_gradients.cpp
       trainers/clipping/clipped_lot.cpp trainers/clipping/example_kernels.cpp trainers/clipping/factor_rule.cpp
       trainers/clipping/layer_products.cpp trainers/clipping/layer_tracer.cpp trainers/clipping/one_by_one_gradients.cpp
-      trainers/clipping/private_steps.cpp trainers/device_trainer.cpp
-      trainers/exchange/gradient_exchange.cpp trainers/federated_model.cpp trainers/full_gradient.cpp
-      trainers/gradients/autograd_gradients.cpp trainers/gradients/device_gradients.cpp
+      trainers/clipping/private_steps.cpp trainers/workspace.cpp
+      trainers/exchange/gradient_exchange.cpp trainers/exchange/summed_steps.cpp
+      trainers/federated_model.cpp trainers/full_gradient.cpp
+      trainers/gradients/autograd_gradients.cpp trainers/gradients/gpu_gradients.cpp
+      trainers/gradients/gradient_downloads.cpp trainers/gradients/loss_value.cpp
       trainers/gradients/early_gradients.cpp trainers/gradients/stack_gradients.cpp trainers/gradients/stack_kernels.cpp
       trainers/gradients/stack_pass.cpp trainers/local_work.cpp trainers/local_work_common_steps.cpp
       trainers/objective/class_weights.cpp trainers/objective/objective.cpp trainers/objective/teacher.cpp
       trainers/personal_layers.cpp trainers/registry.cpp trainers/trials/layer_trial.cpp trainers/trials/trial_step.cpp
     LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_models gossamer_session
     PACKAGES PkgConfig::HWY)
-  if(GOSSAMER_HAVE_CUDA)
-    target_link_libraries(gossamer_client PRIVATE gossamer_cuda)
-    set_source_files_properties(device.cpp PROPERTIES COMPILE_DEFINITIONS GOSSAMER_HAVE_CUDA)
-  endif()
-  # Alone, since it depends on CUDA. Tests link their own build of it.
-  set_source_files_properties(device.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()

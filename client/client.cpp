@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "client/device.h"
 #include "client/trainers/federated_model.h"
 #include "client/trainers/rules/training_rules.h"
 #include "comms/topologies/topology.h"
+#include "gpu/kernels.h"
 
 namespace gossamer {
 namespace {
@@ -13,8 +13,11 @@ namespace {
 JourneySetup journey_setup(const Options& options, Replica& replica,
                            std::shared_ptr<ReceivedModels> received) {
   const bool has_server = kind_of_topology(options.text("topology.name")) == TopologyKind::server;
+  const at::Device device = replica.device();
   return {trainer_keeps_state(options), std::move(received),
-          has_server ? make_device_encoder(options, replica.model().layout()->size()) : nullptr,
+          has_server && !device.is_cpu()
+              ? make_gpu_encoder(options, device.index(), replica.model().layout()->size())
+              : nullptr,
           [&replica](ClientId client) { return replica.stream_of(client); }};
 }
 

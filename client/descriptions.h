@@ -38,17 +38,6 @@ const AlgorithmRules& rules_of_algorithm(const Options& options);
 // Returns whether each attacker of this attack trains for all attackers (Attack::estimates()).
 bool attack_estimates(const std::string& name);
 
-struct WantedGpu {
-  std::int64_t number = 0;
-  bool is_named = false;  // given as cuda:N; otherwise `number` is the process's, modulo the GPU count
-};
-
-// Parses `run.device`; not set for the CPU. Throws ConfigError unless it is cpu, cuda or cuda:N.
-std::optional<WantedGpu> wanted_gpu(const Options& options);
-
-// Returns the index of the wanted GPU among `visible` GPUs. Throws RunError if it does not exist.
-int choose_gpu(const Options& options, int visible);
-
 // Declares the setting run.device.
 void add_device_option(OptionSchema& schema);
 // Declares attack.name, the settings of each attack, and attack.clients.

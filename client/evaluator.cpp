@@ -18,8 +18,9 @@
 #include "core/settings/run_kind.h"
 #include "core/text/text.h"
 #include "datasets/preparation/preparation.h"
+#include "gpu/libtorch/gpu_model.h"
+#include "gpu/libtorch/turn.h"
 #include "models/losses.h"
-#include "models/on_device.h"
 
 namespace gossamer {
 namespace {
@@ -81,9 +82,17 @@ std::int64_t examples_per_pass(const ExampleShape& shape) {
   return std::clamp<std::int64_t>(std::min(most, kMostFeatures / shape.feature_count()), 1, Evaluator::kBatch);
 }
 
-std::unique_ptr<OnDevice> on_gpu(Model& model, at::Device device) {
-  return device.is_cpu() ? nullptr : std::make_unique<OnDevice>(model, device);
-}
+// Holds a copy of the model on the device, if that is a GPU.
+class EvaluatedOn {
+ public:
+  EvaluatedOn(Model& model, at::Device device) : turn_(device) {
+    if (!device.is_cpu()) on_gpu_.emplace(model.tensors(), *model.layout(), device);
+  }
+
+ private:
+  GpuTurn turn_;
+  std::optional<GpuModel> on_gpu_;
+};
 
 // Back to the model's own values, too.
 class Shown {
@@ -160,7 +169,7 @@ at::Tensor Evaluator::gather(std::int64_t first, std::int64_t end) {
 }
 
 Evaluation Evaluator::evaluate_batch(std::int64_t batch) {
-  const auto there = on_gpu(model_, device_);
+  const EvaluatedOn there(model_, device_);
   return measure_batch(batch);
 }
 
@@ -263,12 +272,12 @@ void Evaluator::with_values(std::span<const float> values, const std::function<v
   if (values.size() != model_.layout()->size())
     throw std::logic_error("evaluate: values do not fit the model");
   const Shown shown(model_, values);
-  const auto there = on_gpu(model_, device_);
+  const EvaluatedOn there(model_, device_);
   use([this](std::int64_t batch) { return measure_batch(batch); });
 }
 
 Evaluation Evaluator::evaluate() {
-  const auto there = on_gpu(model_, device_);
+  const EvaluatedOn there(model_, device_);
   Evaluation sum;
   for (std::int64_t batch = 0; batch < batches(); ++batch) sum += measure_batch(batch);
   return sum;

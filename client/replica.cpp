@@ -5,10 +5,10 @@
 
 #include "client/attacks/attack.h"
 #include "client/calibration.h"
-#include "client/device.h"
 #include "client/evaluator.h"
 #include "client/trainers/objective/objective.h"
 #include "client/trainers/trials/trial_step.h"
+#include "gpu/libtorch/device.h"
 
 namespace gossamer {
 namespace {

@@ -8,6 +8,7 @@ set(GOSSAMER_MAY_LINK_gossamer_core "")
 set(GOSSAMER_MAY_LINK_gossamer_compression gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_gpu_descriptions gossamer_core gossamer_compression)
 set(GOSSAMER_MAY_LINK_gossamer_cuda gossamer_gpu_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_gpu gossamer_gpu_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_compression_bench gossamer_core gossamer_compression gossamer_cuda)
 set(GOSSAMER_MAY_LINK_gossamer_privacy gossamer_core gossamer_secure_sum)
 set(GOSSAMER_MAY_LINK_gossamer_secure_sum gossamer_core)
@@ -17,8 +18,9 @@ set(GOSSAMER_MAY_LINK_gossamer_dataset_descriptions gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_datasets gossamer_core gossamer_dataset_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_model_descriptions gossamer_core gossamer_dataset_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_export gossamer_core gossamer_datasets gossamer_model_descriptions)
-set(GOSSAMER_MAY_LINK_gossamer_models ${GOSSAMER_MAY_LINK_gossamer_export} gossamer_compression)
-set(GOSSAMER_MAY_LINK_gossamer_descriptions gossamer_core gossamer_compression gossamer_comms gossamer_model_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_models ${GOSSAMER_MAY_LINK_gossamer_export} gossamer_compression gossamer_gpu)
+set(GOSSAMER_MAY_LINK_gossamer_descriptions
+    gossamer_core gossamer_compression gossamer_gpu_descriptions gossamer_comms gossamer_model_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_session
     gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_client
@@ -41,7 +43,7 @@ set(GOSSAMER_MAY_LINK_gossamer_bench
 set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation} gossamer_export gossamer_split
     gossamer_peer_process gossamer_simulation gossamer_engine gossamer_data_defaults gossamer_bench)
 set(GOSSAMER_TORCH_TARGETS
-    gossamer_models gossamer_client gossamer_peer_process gossamer_simulation gossamer_bench gossamer_cli)
+    gossamer_gpu gossamer_models gossamer_client gossamer_peer_process gossamer_simulation gossamer_bench gossamer_cli)
 
 # Nearly every group reads these. Not with clang, whose precompiled headers name their clone.
 if(GOSSAMER_BUILD_ONCE AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -186,7 +188,7 @@ endmacro()
 # A torch header costs ten seconds per file. The libraries that need one share one precompiled header. Writing that takes
 # longer than reading the header for the few groups of a build that is made once.
 function(gossamer_precompile_torch name)
-  if(GOSSAMER_BUILD_ONCE)
+  if(GOSSAMER_BUILD_ONCE OR name STREQUAL "gossamer_gpu")
     return()
   endif()
   if(name STREQUAL "gossamer_models")

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "compression/method.h"
-#include "core/device_floats.h"
+#include "core/floats.h"
 #include "core/layout.h"
 #include "core/registry.h"
 #include "core/result.h"
@@ -28,13 +28,7 @@ struct MessageContext {
   std::uint64_t stream() const noexcept { return static_cast<std::uint64_t>(round) + (turn << 32U); }
 };
 
-class DeviceEncoder;
-
-// Floats begin .. begin + size - 1 of a vector on another device.
-struct DevicePart {
-  const DeviceFloats& vector;
-  std::size_t begin, size;
-};
+class GpuEncoder;
 
 // Floats begin .. begin + size - 1 of those that travel, and their part of a compressor's state.
 struct StatePiece {
@@ -63,13 +57,13 @@ class Compressor {
   virtual Compressed compress(SharedFloats values, std::span<float> state, MessageContext context,
                               Rng& rng) const = 0;
 
-  // The same of a vector on a device, bit for bit, with `encoder` for what it has this compressor's method
+  // The same of a vector on a GPU, bit for bit, with `encoder` for what it has this compressor's method
   // for; the rest is compressed here. Unless overridden, that is all.
-  virtual Compressed compress(const DevicePart& values, DeviceEncoder& encoder, std::span<float> state,
+  virtual Compressed compress(ConstFloats values, GpuEncoder& encoder, std::span<float> state,
                               MessageContext context, Rng& rng) const {
     static_cast<void>(encoder);
-    FloatBuffer here(values.size);
-    values.vector.read(values.begin, here);
+    FloatBuffer here(values.size());
+    copy_floats(values, here);
     return compress(SharedFloats::of(std::move(here)), state, context, rng);
   }
 
@@ -90,10 +84,10 @@ class Compressor {
 
 // The one way from a PrivateUpdate to bytes: a range for each shard of the server, by a compressor each,
 // whose states lie in `state` one behind the other. `encoder`, if any, is of these compressors' method: an
-// update on its device is compressed there.
+// update on its GPU is compressed there.
 CompressedUpdate compress(std::span<const std::unique_ptr<Compressor>> compressors, const ShardPlan& plan,
                           PrivateUpdate update, std::span<float> state, Rng& rng, std::size_t method = 0,
-                          DeviceEncoder* encoder = nullptr);
+                          GpuEncoder* encoder = nullptr);
 
 // Methods for updates (compression.up) and for models (compression.down), of vectors of this layout.
 using CompressorRegistry = Registry<Compressor, const ParameterLayout&>;

@@ -82,8 +82,8 @@ HWY_EXPORT(look_ahead);
 HWY_EXPORT(mask);
 
 // Of parts of 4,096 values, in 256 lanes of four neighbours each, which are added up two by two; and of the
-// parts' sums in 64 lanes: an order that a GPU's threads can keep to (cuda/norm_jobs.h). No square of a float
-// is out of a double's range.
+// parts' sums in 64 lanes: an order that a GPU's threads can keep to (gpu/cuda/norm_jobs.h). No square of a
+// float is out of a double's range.
 double sum_of_squares(std::span<const float> values) {
   constexpr std::size_t kLanes = 256, kNeighbours = 4, kPart = 4096;
   std::array<double, 64> sums{};

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "compression/device_encoder.h"
+#include "compression/gpu_encoder.h"
 #include "compression/methods.h"
 #include "compression/tensor_ways.h"
 #include "core/checksum.h"
@@ -87,21 +87,20 @@ class Pieces final : public Compressor {
     return write(values.size(), state, context, rng, encode, culprit);
   }
 
-  Compressed compress(const DevicePart& values, DeviceEncoder& encoder, std::span<float> state,
-                      MessageContext context, Rng& rng) const override {
+  Compressed compress(ConstFloats values, GpuEncoder& encoder, std::span<float> state, MessageContext context,
+                      Rng& rng) const override {
     FloatBuffer here;
     const auto bring = [&](const Piece& piece) -> std::span<const float> {
       here.resize(piece.size);
-      values.vector.read(values.begin + piece.begin, here);
+      copy_floats(values.subspan(piece.begin, piece.size), here);
       return here;
     };
     const auto encode = [&](const Piece& piece, std::span<float> own, EncodeContext about,
                             std::span<std::byte> payload) {
       if (!piece.has_method) return piece.method->encode(bring(piece), own, about, payload);
-      return encoder.encode(values.vector.address() + values.begin + piece.begin, piece.size, piece.shape,
-                            own, about, payload);
+      return encoder.encode(values.data() + piece.begin, piece.size, piece.shape, own, about, payload);
     };
-    return write(values.size, state, context, rng, encode, bring);
+    return write(values.size(), state, context, rng, encode, bring);
   }
   Result<std::monostate> decompress_add(const Compressed& content, float weight,
                                         std::span<float> sum) const override {

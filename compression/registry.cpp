@@ -518,7 +518,7 @@ std::vector<std::unique_ptr<Compressor>> one_a_shard(const CompressorRegistry& r
 
 CompressedUpdate compress(std::span<const std::unique_ptr<Compressor>> compressors, const ShardPlan& plan,
                           PrivateUpdate update, std::span<float> state, Rng& rng, std::size_t method,
-                          DeviceEncoder* encoder) {
+                          GpuEncoder* encoder) {
   if (update.narrow.size() > 0) return {update.info, {plan.floats(), std::move(update.narrow)}};
   if (encoder == nullptr) update.bring_to_host();
   const SharedFloats values = SharedFloats::of(std::move(update.values));
@@ -527,10 +527,10 @@ CompressedUpdate compress(std::span<const std::unique_ptr<Compressor>> compresso
     const std::size_t own = compressors[shard]->state_floats();
     const auto part = state.first(own);
     state = state.subspan(own);
-    if (update.on_device) {
+    if (!update.on_gpu.empty()) {
       const auto [begin, size] = plan.range(shard);
-      return compressors[shard]->compress(DevicePart{*update.on_device, begin, size}, *encoder, part, context,
-                                          rng);
+      return compressors[shard]->compress(update.on_gpu.floats().subspan(begin, size), *encoder, part,
+                                          context, rng);
     }
     return compressors[shard]->compress({values.owner, plan.part(values.values, shard)}, part, context, rng);
   };

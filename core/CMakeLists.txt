@@ -5,6 +5,8 @@ set(sources
   system/control_groups.cpp
   notes/feature_sums.cpp
   files.cpp
+  floats.cpp
+  formulas/apply.cpp
   settings/ini.cpp
   settings/key_hint.cpp
   layout.cpp
@@ -57,12 +59,9 @@ set(sources
   metrics/stopwatch.cpp
   settings/added_methods.cpp
   settings/sync_kind.cpp
-  optimizers/adadelta.cpp optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamax.cpp optimizers/adamw.cpp
+  optimizers/adadelta.cpp optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamax.cpp
   optimizers/amsgrad.cpp optimizers/learning_rate.cpp optimizers/nadam.cpp optimizers/registry.cpp
   optimizers/rmsprop.cpp optimizers/selective_decay.cpp optimizers/sgd.cpp)
-# Each has its own type Rates.
-set_source_files_properties(optimizers/adam.cpp optimizers/rmsprop.cpp optimizers/sgd.cpp
-  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;${GOSSAMER_OPTIMISE_KERNELS}"

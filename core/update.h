@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "core/buffers.h"
-#include "core/device_floats.h"
+#include "core/floats.h"
 #include "core/notes/notes.h"
 #include "core/types.h"
 
@@ -31,18 +31,17 @@ struct UpdateInfo {
 struct UpdateContent {
   UpdateInfo info;
   FloatBuffer values;
-  // In place of the values, where training took place on another device. A step of the journey that reads the
-  // values brings them here first; one that leaves them alone passes this on.
-  std::shared_ptr<const DeviceFloats> on_device{};
+  // In place of the values, where kernels are to compress them; the GPU has finished writing them. A step of
+  // the journey that reads the values brings them here first; one that leaves them alone passes this on.
+  FloatVector on_gpu{};
   // In their place too, if no step reads them: the payload of a narrow update (tensors/narrow_form.h),
   // or of a partial one (partial_note.h).
   SharedBytes narrow{};
 
   void bring_to_host() {
-    if (!on_device) return;
-    values.resize(on_device->size());
-    on_device->read(0, values);
-    on_device.reset();
+    if (on_gpu.empty()) return;
+    values.resize(on_gpu.size());
+    copy_floats(std::exchange(on_gpu, {}).floats(), values);
   }
 };
 

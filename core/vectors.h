@@ -1,22 +1,24 @@
 #pragma once
 
-#include <span>
+#include "core/floats.h"
 
 namespace gossamer {
 
-// The loops over flat vectors that the algorithms share. All spans of one call have the same size; none
-// overlap.
+// The loops over flat vectors that the algorithms share. All floats of one call have the same size and
+// place, where the loop runs; none overlap.
 
-void subtract(std::span<const float> a, std::span<const float> b, std::span<float> difference);
+void fill_floats(Floats y, float value);
+void subtract(ConstFloats a, ConstFloats b, Floats difference);
 // y *= factor
-void scale(std::span<float> y, float factor);
+void scale(Floats y, float factor);
 // y += factor * x
-void add_scaled(std::span<float> y, float factor, std::span<const float> x);
+void add_scaled(Floats y, float factor, ConstFloats x);
 // FedProx: gradient += mu * (w - anchor)
-void add_proximal(std::span<float> gradient, float mu, std::span<const float> w,
-                  std::span<const float> anchor);
+void add_proximal(Floats gradient, float mu, ConstFloats w, ConstFloats anchor);
 // EAMSGD: velocity = momentum * velocity - lr * gradient, w -= lr * gradient
-void momentum_step(std::span<float> w, std::span<float> velocity, std::span<const float> gradient,
-                   float momentum, float lr);
+void momentum_step(Floats w, Floats velocity, ConstFloats gradient, float momentum, float lr);
+// Training under a mask: `fixed` has the weights that must stay, and NaN for those that are trained.
+void clear_fixed(Floats gradient, ConstFloats fixed);
+void restore_fixed(Floats w, ConstFloats fixed);
 
 }  // namespace gossamer

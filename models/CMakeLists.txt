@@ -12,7 +12,7 @@ endif()
 add_subdirectory(export)
 gossamer_library(gossamer_models
   SOURCES
-    layers.cpp losses.cpp machine_fault.cpp model.cpp native_model.cpp on_device.cpp registry.cpp
+    layers.cpp losses.cpp machine_fault.cpp model.cpp native_model.cpp registry.cpp
     torch_reason.cpp batching/batched_layers.cpp batching/batched_pass.cpp batching/batched_values.cpp
     batching/batching_rules.cpp exported/exported_archive.cpp exported/exported_graph.cpp exported/exported_guards.cpp
     exported/exported_module.cpp exported/exported_passes.cpp exported/exported_program.cpp files/described_model.cpp
@@ -30,7 +30,7 @@ gossamer_library(gossamer_models
     torchscript/script_loss.cpp torchscript/script_model.cpp torchscript/script_modes.cpp
     torchscript/script_operators.cpp torchscript/script_outputs.cpp torchscript/script_rewrite.cpp
     torchscript/script_state.cpp torchscript/script_weights.cpp trial/users_module.cpp
-  LINKS gossamer_core gossamer_compression gossamer_datasets gossamer_model_descriptions
+  LINKS gossamer_core gossamer_compression gossamer_datasets gossamer_gpu gossamer_model_descriptions
   PACKAGES PkgConfig::HWY)
 # The words of the pickle format are too common to share a group with other files.
 set_source_files_properties(files/state_dict.cpp files/state_dict_reader.cpp

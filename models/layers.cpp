@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <stdexcept>
 
+#include "gpu/libtorch/torch_gpu.h"
 #include "models/kernels/channels_last.h"
 #include "models/kernels/convolution_kernels.h"
 #include "models/kernels/narrow_kernels.h"
@@ -394,7 +395,7 @@ Tensor dropout(const Tensor& x, double p, Rng& rng) {
   const auto threshold = static_cast<float>(p);
   const auto scale = static_cast<float>(1.0 / (1.0 - p));
   for (std::int64_t i = 0; i < mask.numel(); ++i) values[i] = rng.uniform_float() < threshold ? 0 : scale;
-  return x * mask.to(x.device());
+  return x * upload(mask, x.device());
 }
 
 Tensor random_crop(const Tensor& x, std::int64_t size, Rng& rng) {

@@ -8,6 +8,7 @@
 #include "core/error.h"
 #include "datasets/arrays/array_options.h"
 #include "datasets/dataset.h"
+#include "gpu/libtorch/torch_gpu.h"
 #include "models/layers.h"
 
 namespace gossamer {
@@ -121,12 +122,18 @@ at::Tensor ModelLoss::per_label(const at::Tensor& logits, const at::Tensor& labe
   at::Tensor losses = per_label_(logits, classes);
   if (training && smoothing_ != 0)
     losses = losses * (1 - smoothing_) - at::log_softmax(logits, 1).mean(1) * smoothing_;
-  if (training && !class_weights.empty()) {
-    const at::Tensor weights = at::empty({static_cast<std::int64_t>(class_weights.size())}, at::kFloat);
-    std::ranges::copy(class_weights, weights.data_ptr<float>());
-    losses = losses * weights.to(labels.device()).index_select(0, classes);
-  }
+  if (training && !class_weights.empty())
+    losses = losses * weights_on(labels.device(), class_weights).index_select(0, classes);
   return may_ignore_ ? losses.masked_fill(labels.eq(kIgnoredLabel), 0) : losses;
+}
+
+const at::Tensor& ModelLoss::weights_on(at::Device device, std::span<const float> class_weights) const {
+  if (!weights_.defined() || weights_.device() != device ||
+      !std::ranges::equal(class_weights, last_weights_)) {
+    weights_ = upload(tensor_of(class_weights).clone(), device);
+    last_weights_.assign(class_weights.begin(), class_weights.end());
+  }
+  return weights_;
 }
 
 bool has_own_loss(const Options& options) { return options.text("model.loss") == "module"; }

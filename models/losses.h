@@ -16,7 +16,7 @@ namespace gossamer {
 using Loss = std::function<at::Tensor(const at::Tensor& logits, const at::Tensor& labels)>;
 
 // model.loss of a batch's logits. While a model trains, model.label_smoothing of each label is spread evenly
-// over all classes; what evaluation says stays comparable. Thread-safe.
+// over all classes; what evaluation says stays comparable. Not thread-safe.
 class ModelLoss {
  public:
   // Throws ConfigError for smoothing with another loss than cross_entropy.
@@ -35,10 +35,14 @@ class ModelLoss {
   // 0 for an ignored label.
   at::Tensor per_label(const at::Tensor& logits, const at::Tensor& labels, bool training,
                        std::span<const float> class_weights) const;
+  const at::Tensor& weights_on(at::Device device, std::span<const float> class_weights) const;
 
   Loss loss_, per_label_;
   double smoothing_;
   bool may_ignore_ = false;
+  // The last class weights, so that a GPU gets them once.
+  mutable std::vector<float> last_weights_;
+  mutable at::Tensor weights_;
 };
 
 // model.loss = module: the method loss() of model.file, and no ModelLoss.

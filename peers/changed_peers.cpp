@@ -127,12 +127,12 @@ FloatBuffer after_step(FloatBuffer state, const Options& options, const Paramete
   optimizer->set_weight_decay(0);
   const auto stored = std::span(state).subspan(layout.size()) | std::views::chunk(gradient.size());
   for (const auto& [moment, kept] : std::views::zip(optimizer->moments(), stored))
-    std::ranges::copy(kept, moment.begin());
+    std::ranges::copy(kept, moment.host().begin());
   if (!stored.empty()) optimizer->set_steps(static_cast<std::int64_t>(state.back()));
   optimizer->begin_step();
   optimizer->step(std::span(state).first(gradient.size()), gradient, 0);
   for (const auto& [moment, kept] : std::views::zip(optimizer->moments(), stored))
-    std::ranges::copy(moment, kept.begin());
+    std::ranges::copy(moment.host(), kept.begin());
   return state;
 }
 

@@ -94,7 +94,7 @@ void StageNode::set_up(const StageMessage& command) {
     throw RunError("its data has " + std::to_string(source->examples()) + " examples, too few to train on");
   auto stage = host_.make_stage(pipeline, blocks);
   const ParameterLayout& layout = *stage->layout();
-  auto optimizer = make_client_optimizer(options_, layout);
+  auto optimizer = make_client_optimizer(options_, layout.tensors());
   optimizer->reset();
   if (plan.has_server) {
     std::size_t shard = 0, offset = 0;
@@ -126,7 +126,7 @@ std::vector<std::span<float>> StageNode::spans_of_vector(StageVector vector) {
   if (vector == StageVector::values) return {context_->stage->values()};
   std::vector<std::span<float>> parts;
   if (keeps_optimizer_) {
-    parts = context_->optimizer->moments();
+    for (const Floats moment : context_->optimizer->moments()) parts.push_back(moment.host());
     parts.emplace_back(&optimizer_steps_, 1);
   }
   parts.emplace_back(residual_);

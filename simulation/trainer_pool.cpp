@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "client/descriptions.h"
 #include "core/logging.h"
 #include "core/system/processors.h"
+#include "gpu/choice.h"
 
 namespace gossamer {
 

@@ -10,8 +10,8 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
 #include "datasets/arrays/array_options.h"
+#include "gpu/libtorch/turn.h"
 #include "models/files/weight_files.h"
-#include "models/on_device.h"
 #include "models/torchscript/script_dropout.h"
 #include "models/torchscript/script_state.h"
 

@@ -100,14 +100,14 @@ class Stepper {
         ring_(topologies().make(options)),
         batch_size_(options.integer("client.batch_size")),
         work_(options, std::move(model)),
-        initial_(work_.weights().begin(), work_.weights().end()) {
+        initial_(work_.model().values().begin(), work_.model().values().end()) {
     task_.examples = random_examples();
   }
 
   std::size_t parameters() { return work_.model().layout()->parameter_count(); }
 
   double alone(std::int64_t steps) {
-    begin();
+    const auto guard = work_.begin_at(initial_, task_);
     return slowest_rank(nullptr,
                         [&] {
                           for (std::int64_t i = 0; i < steps; ++i) work_.step();
@@ -115,7 +115,7 @@ class Stepper {
            static_cast<double>(steps);
   }
   double together(std::int64_t steps, Sums& sums, const ExchangeSettings& settings) {
-    begin();
+    const auto guard = work_.begin_at(initial_, task_);
     GradientExchange exchange(*sums.all_reduce, *ring_, settings, [](int turns) {
       if (turns > kSpins) sched_yield();
     });
@@ -126,7 +126,7 @@ class Stepper {
   }
   // Whether all ranks have the same weights.
   bool same_everywhere() {
-    const std::uint64_t digest = checksum_of(std::as_bytes(work_.weights()));
+    const std::uint64_t digest = checksum_of(std::as_bytes(work_.model().values()));
     std::uint64_t first = digest;
     MPI_Bcast(&first, 1, MPI_UINT64_T, 0, MPI_COMM_WORLD);
     int same = first == digest ? 1 : 0;
@@ -141,11 +141,6 @@ class Stepper {
   }
 
  private:
-  void begin() {
-    std::ranges::copy(initial_, work_.weights().begin());
-    work_.begin(task_);
-  }
-
   MpiSession& session_;
   std::unique_ptr<Topology> ring_;
   std::int64_t batch_size_;

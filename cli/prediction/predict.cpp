@@ -13,7 +13,6 @@
 #include "cli/prediction/csv_field.h"
 #include "cli/prediction/saved_model.h"
 #include "cli/stages/cut_prediction.h"
-#include "client/device.h"
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -23,6 +22,7 @@
 #include "datasets/preparation/new_examples.h"
 #include "datasets/preparation/offsets.h"
 #include "datasets/tables/missing.h"
+#include "gpu/libtorch/device.h"
 
 namespace gossamer {
 namespace {

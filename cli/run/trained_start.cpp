@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "cli/run/initial_model.h"
-#include "client/device.h"
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -16,6 +15,7 @@
 #include "core/settings/pruning_plan.h"
 #include "datasets/example_sets.h"
 #include "engine/rules/configuration_checks.h"
+#include "gpu/libtorch/device.h"
 
 namespace gossamer {
 namespace {

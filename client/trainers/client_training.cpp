@@ -23,7 +23,7 @@ namespace {
       {FailureCode::diverged});
 }
 
-// Throws if the loss or the host's values are not finite. Values on another device are checked when read.
+// Throws if the loss or the host's values are not finite. Values that stay on a GPU are finite.
 void check_finite(const TrainTask& task, const Update& update) {
   if (!std::isfinite(update.info.train_loss)) throw_diverged(task, "the loss");
   if (!all_finite(std::as_bytes(std::span(update.values)))) throw_diverged(task, "the update");

@@ -1,6 +1,7 @@
 // The clients' half of lbfgs and conjugate_gradient; the other is server/optimizers/line_search.cpp. An
 // update is the negative gradient over all of a client's examples, and its loss includes the penalty of
 // client.weight_decay. Both depend on the model alone, not on the round, so a line search can compare them.
+#include <c10/util/ScopeExit.h>
 #include <torch/torch.h>
 
 #include <algorithm>
@@ -8,9 +9,12 @@
 #include <vector>
 
 #include "client/trainers/batches/client_batches.h"
-#include "client/trainers/gradients/device_gradients.h"
+#include "client/trainers/gradients/gradients.h"
 #include "client/trainers/methods.h"
+#include "client/trainers/objective/objective.h"
+#include "client/trainers/workspace.h"
 #include "core/optimizers/selective_decay.h"
+#include "gpu/libtorch/torch_gpu.h"
 
 namespace gossamer {
 namespace {
@@ -19,7 +23,8 @@ class FullGradientTrainer final : public LocalTrainer {
  public:
   FullGradientTrainer(const Options& options, std::unique_ptr<Model> model)
       : model_(std::move(model)),
-        gradients_(make_gradients_on_device(options, *model_)),
+        workspace_(options, *model_),
+        gradients_(make_gradients(workspace_)),
         settings_(options),
         weight_decay_(options.real("client.weight_decay")),
         decay_all_(options.flag("client.decay_all")) {}
@@ -35,28 +40,19 @@ class FullGradientTrainer final : public LocalTrainer {
 
     // One thread per trainer; the setting belongs to the calling thread.
     if (at::get_num_threads() != 1) at::set_num_threads(1);
-    std::ranges::copy(point, model_->values().begin());
+    const auto close = c10::make_scope_exit([this] {
+      if (Objective* const objective = model_->objective()) objective->free_gpu();
+      workspace_.close();
+    });
+    workspace_.open(point);
     model_->set_training(true);
     model_->set_randomness(Rng(0, Purpose::dropout));
     batches_.start(task.examples, 0, Rng(0, Purpose::shuffle), 1, settings_.micro_batch);
     if (settings_.prefetches) batches_.prefetch(1);
 
-    // Parts are added in double precision, so that rounding does not grow with the number of examples.
     const std::vector<TensorSpec>& tensors = model_->layout()->tensors();
-    std::vector<double> gradient(model_->layout()->parameter_count());
-    for (bool last = false; !last;) {
-      if (task.called_off && task.called_off()) throw WorkCalledOff();
-      const Minibatches::Part& part = batches_.next();
-      const double share = static_cast<double>(part.examples) / info.weight;
-      info.train_loss +=
-          share * static_cast<double>(gradients_->compute(part.features, part.labels, 1, false));
-      for (std::size_t t = 0; t < model_->parameters().size(); ++t) {
-        const std::span<const float> values = gradients_->of(t);
-        for (std::size_t i = 0; i < values.size(); ++i)
-          gradient[tensors[t].offset + i] += share * static_cast<double>(values[i]);
-      }
-      last = part.last;
-    }
+    const at::Tensor sum = add_parts(task, info);
+    const double* const gradient = sum.data_ptr<double>();
     for (std::size_t t = 0; t < model_->parameters().size(); ++t) {
       const bool decays = (decay_all_ || is_weight(tensors[t])) && !gradients_->of(t).empty();
       const double decay = decays ? weight_decay_ : 0;
@@ -70,7 +66,35 @@ class FullGradientTrainer final : public LocalTrainer {
   }
 
  private:
+  // Returns the gradient on the host, and sets the loss. Parts are added in double precision, so that
+  // rounding does not grow with the number of examples.
+  at::Tensor add_parts(const TrainTask& task, UpdateInfo& info) {
+    const at::Device device = workspace_.device();
+    const ParameterLayout& layout = *model_->layout();
+    const at::Tensor sum = at::zeros({static_cast<std::int64_t>(layout.parameter_count())},
+                                     at::dtype(at::kDouble).device(device));
+    LossValue loss;
+    for (bool last = false; !last;) {
+      if (task.called_off && task.called_off()) throw WorkCalledOff();
+      const Minibatches::Part& part = batches_.next();
+      const double share = static_cast<double>(part.examples) / info.weight;
+      loss +=
+          gradients_->compute(upload(part.features, device), upload(part.labels, device), 1, false) * share;
+      for (std::size_t t = 0; t < model_->parameters().size(); ++t) {
+        const Floats values = gradients_->of(t);
+        if (values.empty()) continue;
+        sum.narrow(0, static_cast<std::int64_t>(layout.tensors()[t].offset),
+                   static_cast<std::int64_t>(values.size()))
+            .add_(tensor_of(values).to(at::kDouble).mul_(share));
+      }
+      last = part.last;
+    }
+    info.train_loss = loss.read();
+    return sum.cpu();
+  }
+
   std::unique_ptr<Model> model_;
+  Workspace workspace_;
   std::unique_ptr<Gradients> gradients_;
   BatchSettings settings_;
   Minibatches batches_;

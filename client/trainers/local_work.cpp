@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -11,7 +12,7 @@
 #include "core/optimizers/selective_decay.h"
 #include "client/trainers/clipping/example_kernels.h"
 #include "client/trainers/foreign_state.h"
-#include "client/trainers/gradients/device_gradients.h"
+#include "client/trainers/objective/objective.h"
 #include "core/vectors.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -19,6 +20,7 @@
 #include "core/settings/kept_momentum.h"
 #include "core/straggler.h"
 #include "core/tensors/mask.h"
+#include "gpu/libtorch/torch_gpu.h"
 
 namespace gossamer {
 namespace {
@@ -43,24 +45,39 @@ LocalWork::LocalWork(const Options& options, std::unique_ptr<Model> model)
       rates_(options),
       rate_(static_cast<float>(options.real("client.lr"))),
       model_(std::move(model)),
-      optimizer_(make_client_optimizer(options, *model_->layout())),
+      workspace_(options, *model_),
       private_(make_private_steps(options, *model_)),
       is_stack_(!model_->stack().empty()) {
+  if (workspace_.gpu() != nullptr && !settings_.corrects_momentum) {
+    optimizer_options_ = options;
+  } else {
+    optimizer_ = make_client_optimizer(options, model_->layout()->tensors());
+  }
   if (private_) return;
-  gradients_ = make_gradients_on_device(options, *model_);
+  gradients_ = make_gradients(workspace_);
   check_batches(settings_.batches, *model_);
 }
 
-void LocalWork::begin_at(std::span<const float> start, const TrainTask& task) {
-  std::ranges::copy(start, weights().begin());
-  begin(task);
+LocalWork::Guard LocalWork::begin_at(std::span<const float> start, const TrainTask& task) {
+  Guard guard(this);
+  prepare(start, task);
+  return guard;
 }
 
-void LocalWork::begin(const TrainTask& task) {
+void LocalWork::prepare(std::span<const float> start, const TrainTask& task) {
   // One thread a trainer; the setting belongs to the calling thread.
   if (at::get_num_threads() != 1) at::set_num_threads(1);
   task_ = task;
-  if (task.mask) received_.assign(weights().begin(), weights().end());
+  if (task.mask) {
+    fixed_values_.assign(start.size(), std::numeric_limits<float>::quiet_NaN());
+    task.mask->restore_outside(fixed_values_, start);
+  }
+  // Before the model moves, since its trial of one example runs on the CPU.
+  const bool has_batches = !private_ && start_batches(batches_, settings_.batches, task, *model_);
+  workspace_.open(start, /*waits_for_peers=*/task.exchange != nullptr);
+  if (task.mask) fixed_ = workspace_.place(fixed_values_);
+  if (optimizer_options_)
+    optimizer_ = make_client_optimizer(*optimizer_options_, workspace_.tensors(), workspace_.gpu());
   samples_ = 0;
   loss_sum_ = 0;
   epoch_steps_ = 0;
@@ -74,7 +91,7 @@ void LocalWork::begin(const TrainTask& task) {
   if (private_) {
     private_->begin(task);
   } else {
-    if (!start_batches(batches_, settings_.batches, task, *model_)) return;
+    if (!has_batches) return;
     epoch_steps_ = batches_.batches_per_epoch();
     if (settings_.batches.prefetches) batches_.prefetch(steps());
   }
@@ -83,25 +100,63 @@ void LocalWork::begin(const TrainTask& task) {
   model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, task.stream_key(), round));
 }
 
+void LocalWork::read_loss() { loss_sum_ = loss_sum_.read(); }
+
+void LocalWork::free_vectors() noexcept {
+  if (workspace_.gpu() == nullptr) return;
+  if (optimizer_options_) optimizer_.reset();
+  if (Objective* const objective = model_->objective()) objective->free_gpu();
+  gradients_->learn_from({}, 0);
+  part_on_gpu_ = {};
+}
+
+void LocalWork::free_gpu() noexcept {
+  free_vectors();
+  workspace_.close();
+}
+
+std::span<float> LocalWork::end() {
+  read_loss();
+  free_vectors();
+  workspace_.close_with_weights();
+  return model_->values();
+}
+
+Update LocalWork::end_with_difference(std::span<const float> start) {
+  if (!workspace_.keeps_change() || task_.mask) {
+    const std::span<const float> weights = end();
+    Update update{{info(), FloatBuffer(start.size())}};
+    subtract(weights, start, update.values);
+    return update;
+  }
+  read_loss();
+  free_vectors();
+  Update update{{.info = info(), .values = {}, .on_gpu = workspace_.close_with_change()}};
+  // This waits for the GPU. An update that is not finite goes to the host, whose checks name the cause.
+  if (!std::isfinite(tensor_of(update.on_gpu.floats()).sum().item<float>())) update.bring_to_host();
+  return update;
+}
+
 void LocalWork::resume_optimizer() {
   if (!settings_.keeps_momentum || task_.state == nullptr || task_.state->empty()) return;
   const TrainingState& state = *task_.state;
-  const std::vector<std::span<float>> moments = optimizer_->moments();
+  const std::vector<Floats> moments = optimizer_->moments();
   bool fits = state.size() == moments.size() + 1 && state.back().size() == 1;
-  for (std::size_t i = 0; fits && i < moments.size(); ++i) fits = state[i].size() == moments[i].size();
+  for (std::size_t i = 0; fits && i < moments.size(); ++i)
+    fits = state[i].size() == model_->layout()->parameter_count();
   if (!fits) throw ForeignState(task_.client);
-  for (std::size_t i = 0; i < moments.size(); ++i) std::ranges::copy(state[i], moments[i].begin());
+  for (std::size_t i = 0; i < moments.size(); ++i) workspace_.put(state[i], moments[i]);
   optimizer_->set_steps(static_cast<std::int64_t>(state.back()[0]));
 }
 
 void LocalWork::keep_optimizer() {
   if (!settings_.keeps_momentum || task_.state == nullptr) return;
-  TrainingState& state = *task_.state;
-  state.clear();
-  for (const std::span<float> moment : optimizer_->moments())
-    state.emplace_back(moment.begin(), moment.end());
+  TrainingState kept;
+  for (const Floats moment : optimizer_->moments())
+    workspace_.fetch(moment, kept.emplace_back(model_->layout()->parameter_count()));
   // Exact up to 2^24 steps; there one more makes no difference.
-  state.emplace_back(1, static_cast<float>(optimizer_->steps()));
+  kept.emplace_back(1, static_cast<float>(optimizer_->steps()));
+  *task_.state = std::move(kept);
 }
 
 std::int64_t LocalWork::steps() const {
@@ -118,12 +173,23 @@ std::int64_t LocalWork::straggler_steps() const {
   return done * (private_ ? private_->most() / settings_.epochs : epoch_steps_);
 }
 
-std::span<float> LocalWork::part_of(std::size_t tensor) {
-  const TensorSpec& spec = model_->layout()->tensors()[tensor];
-  return weights().subspan(spec.offset, spec.size);
+template <class UseRun>
+void LocalWork::for_runs(const UseRun& use) {
+  const std::span<const TensorSpec> tensors = workspace_.tensors().first(model_->parameters().size());
+  for (std::size_t i = 0; i < tensors.size();) {
+    const TensorSpec& first = tensors[i];
+    const Floats gradient = gradient_of(i++);
+    if (gradient.empty()) continue;
+    while (gradient.gpu() != nullptr && i < tensors.size() && !gradient_of(i).empty() &&
+           decay_of(tensors[i]) == decay_of(first))
+      ++i;
+    const std::size_t size = tensors[i - 1].offset + tensors[i - 1].size - first.offset;
+    use(weights().subspan(first.offset, size), Floats(gradient.data(), size, gradient.gpu()), first.offset,
+        decay_of(first));
+  }
 }
 
-void LocalWork::step(float mu, std::span<const float> anchor) {
+void LocalWork::step(float mu, ConstFloats anchor) {
   if (task_.called_off && task_.called_off()) throw WorkCalledOff();
   optimizer_->begin_step();
   if (const auto descent = optimizer_->plain_descent();
@@ -137,26 +203,24 @@ void LocalWork::step(float mu, std::span<const float> anchor) {
   } else {
     compute_batch();
   }
-  for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
-    const std::span<float> gradient = gradient_of(i);
-    if (gradient.empty()) continue;
-    const std::span<float> w = part_of(i);
-    const std::size_t offset = model_->layout()->tensors()[i].offset;
+  for_runs([&](Floats w, Floats gradient, std::size_t offset, float) {
     if (mu != 0) add_proximal(gradient, mu, w, anchor.subspan(offset, w.size()));
     optimizer_->step(w, gradient, offset);
-  }
+  });
   stay_in_mask();
 }
 
 // Weight decay, momentum and corrections move values without a gradient too.
 void LocalWork::stay_in_mask() {
-  if (task_.mask) task_.mask->restore_outside(weights(), received_);
+  if (task_.mask) restore_fixed(weights(), fixed_);
 }
 
 // Before the gradient is clipped, and before it reaches an optimizer's moments.
 void LocalWork::mask_gradient() {
-  for (std::size_t i = 0; task_.mask && i < model_->parameters().size(); ++i)
-    task_.mask->clear_outside(gradient_of(i), model_->layout()->tensors()[i].offset);
+  if (!task_.mask) return;
+  for_runs([&](Floats, Floats gradient, std::size_t offset, float) {
+    clear_fixed(gradient, fixed_.subspan(offset, gradient.size()));
+  });
 }
 
 void LocalWork::learn_from(Predict others, float weight) {
@@ -166,22 +230,24 @@ void LocalWork::learn_from(Predict others, float weight) {
 }
 
 const Minibatches::Part& LocalWork::next_part() {
-  const Minibatches::Part& part = batches_.next();
-  if (others_) gradients_->learn_from(others_(part.features), others_weight_);
-  return part;
+  const Minibatches::Part* part = &batches_.next();
+  if (workspace_.gpu() != nullptr) {
+    part_on_gpu_ = *part;
+    part_on_gpu_.features = upload(part->features, workspace_.device());
+    part_on_gpu_.labels = upload(part->labels, workspace_.device());
+    part = &part_on_gpu_;
+  }
+  if (others_) gradients_->learn_from(others_(part->features), others_weight_);
+  return *part;
 }
 
 void LocalWork::gradient_step(const Use& use) {
   if (task_.called_off && task_.called_off()) throw WorkCalledOff();
   compute_batch();
-  for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
-    const std::span<float> gradient = gradient_of(i);
-    if (gradient.empty()) continue;
-    const std::span<float> w = part_of(i);
-    const TensorSpec& tensor = model_->layout()->tensors()[i];
-    if (const float decay = decay_of(tensor); decay != 0) add_scaled(gradient, decay, w);
-    use(w, gradient, tensor.offset);
-  }
+  for_runs([&](Floats w, Floats gradient, std::size_t offset, float decay) {
+    if (decay != 0) add_scaled(gradient, decay, w);
+    use(w, gradient, offset);
+  });
   stay_in_mask();
 }
 
@@ -191,7 +257,8 @@ LocalWork::BatchSum LocalWork::add_parts(const Minibatches::Part& first, float e
   for (const Minibatches::Part* part = &first;; part = &next_part()) {
     // Parts without labels are left out, and the first one with labels replaces the last batch's gradient.
     if (part->counted > 0 || (part->last && sum.counted == 0)) {
-      const double loss = gradients_->compute(part->features, part->labels, part->counted / examples, sum.counted > 0);
+      const LossValue loss =
+          gradients_->compute(part->features, part->labels, part->counted / examples, sum.counted > 0);
       sum.loss += loss * part->counted;
     }
     samples_ += part->examples;
@@ -202,29 +269,24 @@ LocalWork::BatchSum LocalWork::add_parts(const Minibatches::Part& first, float e
 
 // From a mean over `assumed` examples to one over those that have counted.
 void LocalWork::rescale_gradient(float assumed, float counted) {
-  for (std::size_t i = 0; counted > 0 && counted != assumed && i < model_->parameters().size(); ++i)
-    scale(gradients_->of(i), assumed / counted);
+  if (counted > 0 && counted != assumed)
+    for_runs([&](Floats, Floats gradient, std::size_t, float) { scale(gradient, assumed / counted); });
 }
 
 float LocalWork::look(std::span<float> gradient) {
-  Gradients& gradients = plain_gradients();
+  static_cast<void>(plain_gradients());
   batches_.end_prefetch();
   const Minibatches before = batches_;
   const std::int64_t samples = std::exchange(samples_, 0);
-  const double loss_sum = std::exchange(loss_sum_, 0);
+  const LossValue loss_sum = std::exchange(loss_sum_, 0);
   compute_batch();
-  const double loss = loss_sum_ / static_cast<double>(samples_);
-  for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
-    const TensorSpec& spec = model_->layout()->tensors()[i];
-    const std::span<float> part = gradient.subspan(spec.offset, spec.size);
-    const std::span<float> computed = gradients.of(i);
-    if (computed.empty()) {
-      std::ranges::fill(part, 0.0F);
-    } else {
-      std::ranges::copy(computed, part.begin());
-      if (const float decay = decay_of(spec); decay != 0) add_scaled(part, decay, part_of(i));
-    }
-  }
+  const double loss = loss_sum_.read() / static_cast<double>(samples_);
+  std::ranges::fill(gradient, 0.0F);
+  for_runs([&](Floats w, Floats computed, std::size_t offset, float decay) {
+    if (decay != 0) add_scaled(computed, decay, w);
+    if (computed.gpu() == nullptr) copy_floats(computed, gradient.subspan(offset, computed.size()));
+  });
+  if (workspace_.gpu() != nullptr) workspace_.fetch(workspace_.gradient(), gradient);
   batches_ = before;
   samples_ = samples;
   loss_sum_ = loss_sum;
@@ -249,10 +311,15 @@ void LocalWork::compute_batch() {
 }
 
 void LocalWork::clip_gradient() {
+  if (workspace_.gpu() != nullptr) {  // where the factor stays
+    const at::Tensor gradient = tensor_of(workspace_.gradient());
+    gradient.mul_((settings_.clip_norm / gradient.norm()).clamp_max_(1));
+    return;
+  }
   double square = 0;
   for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
     double part = 0;
-    if (const std::span<const float> gradient = gradients_->of(i); !gradient.empty())
+    if (const std::span<const float> gradient = gradients_->of(i).host(); !gradient.empty())
       row_squares(gradient, {&part, 1});
     square += part;
   }
@@ -267,7 +334,7 @@ float LocalWork::decay_of(const TensorSpec& tensor) const {
 }
 
 // The gradient of the last batch or lot; empty where the loss does not depend on the tensor.
-std::span<float> LocalWork::gradient_of(std::size_t tensor) {
+Floats LocalWork::gradient_of(std::size_t tensor) {
   if (!private_) return gradients_->of(tensor);
   const TensorSpec& spec = model_->layout()->tensors()[tensor];
   return noisy_->values().subspan(spec.offset, spec.size);
@@ -278,13 +345,13 @@ Gradients& LocalWork::plain_gradients() {
   return *gradients_;
 }
 
-void LocalWork::count(const Minibatches::Part& part, float loss) {
+void LocalWork::count(const Minibatches::Part& part, const LossValue& loss) {
   samples_ += part.examples;
-  loss_sum_ += static_cast<double>(loss) * static_cast<double>(part.examples);
+  loss_sum_ += loss * static_cast<double>(part.examples);
 }
 
 // A step's mean loss over what has counted stands for all its examples, also those of other peers.
-void LocalWork::count_loss(double sum, float examples, float counted) {
+void LocalWork::count_loss(const LossValue& sum, float examples, float counted) {
   loss_sum_ += counted > 0 ? sum * (double{examples} / counted) : sum;
 }
 
@@ -302,14 +369,8 @@ UpdateInfo LocalWork::info() const {
   }
   info.weight = static_cast<double>(task_.examples->size());
   info.samples = samples_;
-  info.train_loss = samples_ == 0 ? 0 : loss_sum_ / static_cast<double>(samples_);
+  info.train_loss = samples_ == 0 ? 0 : loss_sum_.read() / static_cast<double>(samples_);
   return info;
-}
-
-Update difference_update(LocalWork& work, std::span<const float> global) {
-  Update update{{work.info(), FloatBuffer(global.size())}};
-  subtract(work.weights(), global, update.values);
-  return update;
 }
 
 }  // namespace gossamer

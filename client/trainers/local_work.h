@@ -2,7 +2,6 @@
 
 #include <functional>
 #include <memory>
-#include <set>
 #include <span>
 #include <vector>
 
@@ -13,14 +12,16 @@
 #include "client/trainers/gradients/gradients.h"
 #include "core/optimizers/learning_rate.h"
 #include "client/trainers/trainer.h"
+#include "client/trainers/workspace.h"
 
 namespace gossamer {
 
 class ProportionalBatches;
 
 // The loop that the algorithms share: gradient steps on one client's examples, with the client's optimizer.
-// Holds the model replica. The weights are model().values(): an algorithm sets them before begin(), and may
-// change them between steps. Nothing is allocated in a step by us. Not thread-safe.
+// Holds the model replica. From begin_at() to end(), the weights, the optimizer and what an algorithm has
+// placed in the workspace lie on run.device, and no step waits for a GPU. An algorithm may change the weights
+// between steps. Not thread-safe.
 //
 // With privacy.placement = example a batch is a Poisson lot and its gradient the noisy one of PrivateSteps;
 // there is no other. What makes a step of it (weight decay, a proximal term, the optimizer) comes after.
@@ -29,14 +30,23 @@ class LocalWork {
   LocalWork(const Options& options, std::unique_ptr<Model> model);
 
   Model& model() noexcept { return *model_; }
-  std::span<float> weights() noexcept { return model_->values(); }
+  Workspace& workspace() noexcept { return workspace_; }
+  Floats weights() const { return workspace_.weights(); }
 
-  // Opens the work of one (client, round): a fresh optimizer, its own order of examples and random stream.
-  // Throws TrainingError where the client has too few examples for the model.
-  void begin(const TrainTask& task);
-  // The same, from these weights.
-  void begin_at(std::span<const float> start, const TrainTask& task);
-  // With client.optimizer_state = keep, after begin(): the optimizer goes on from what the client's last
+  struct FreeGpu {
+    void operator()(LocalWork* work) const noexcept { work->free_gpu(); }
+  };
+  // Frees the GPU if the work is left before its end.
+  using Guard = std::unique_ptr<LocalWork, FreeGpu>;
+  // Opens the work of one (client, round) from these weights: a fresh optimizer, its own order of examples
+  // and random stream. Throws TrainingError where the client has too few examples for the model.
+  [[nodiscard]] Guard begin_at(std::span<const float> start, const TrainTask& task);
+  // Ends the steps, and returns the weights, which are model().values().
+  std::span<float> end();
+  // The same, but returns the weights minus `start`, those of begin_at(). They stay on a GPU that compresses
+  // them, unless end() came before.
+  Update end_with_difference(std::span<const float> start);
+  // With client.optimizer_state = keep, after begin_at(): the optimizer goes on from what the client's last
   // round left in the task's state, and at the end of the work leaves it there. Nothing otherwise. Throws
   // FileError if the state is that of another model or algorithm.
   void resume_optimizer();
@@ -50,16 +60,16 @@ class LocalWork {
   // The learning rate of this round, for an algorithm that makes the step itself.
   float rate() const noexcept { return rate_; }
 
-  // After begin(), for the steps that follow: others' probabilities of the classes, [labels, classes], for a
-  // batch's features join its labels (Gradients::learn_from()). Not for private work (std::logic_error).
+  // After begin_at(), for the steps that follow: others' probabilities of the classes, [labels, classes], for
+  // a batch's features join its labels (Gradients::learn_from()). Not for private work (std::logic_error).
   using Predict = std::function<at::Tensor(const at::Tensor& features)>;
   void learn_from(Predict others, float weight);
 
-  // One optimizer step on the next batch. With `anchor`, mu * (w - anchor) is added to the gradient.
-  void step(float mu = 0, std::span<const float> anchor = {});
-  // The gradient of the next batch, for an algorithm that makes the step itself: `use` gets each parameter
-  // tensor's part of the weights, its gradient (weight decay included) and its offset.
-  using Use = std::function<void(std::span<float> w, std::span<const float> gradient, std::size_t offset)>;
+  // One optimizer step on the next batch. With a placed `anchor`, mu * (w - anchor) is added to the gradient.
+  void step(float mu = 0, ConstFloats anchor = {});
+  // The gradient of the next batch, for an algorithm that makes the step itself: `use` gets parts of the
+  // weights, their gradient (weight decay included) and their offset in placed vectors.
+  using Use = std::function<void(Floats w, ConstFloats gradient, std::size_t offset)>;
   void gradient_step(const Use& use);
 
   // Steps that all peers make together: each by the gradient of the mean loss over the batches of all, as one
@@ -71,7 +81,7 @@ class LocalWork {
   std::int64_t steps_per_epoch() const noexcept { return epoch_steps_; }
   // The size of the batch of each of the next steps(); 0 for a client without examples.
   std::vector<float> batch_sizes(std::int64_t steps) const;
-  // After begin(): makes the batches of the next `steps` follow this plan, and returns their sizes.
+  // After begin_at(): makes the batches of the next `steps` follow this plan, and returns their sizes.
   std::vector<float> draw_in_proportion(const ProportionalBatches& plan, std::int64_t steps);
 
   // The loss and the gradient (parameters only) of the batch that comes next, at the weights as they are; the
@@ -79,15 +89,15 @@ class LocalWork {
   // (std::logic_error).
   float look(std::span<float> gradient);
 
-  // What was done since begin(), for the update: after private work nothing that tells of the examples. Says
-  // in the log if gradients were not finite.
+  // What was done since begin_at(), for the update: after private work nothing that tells of the examples.
+  // Says in the log if gradients were not finite.
   UpdateInfo info() const;
 
  private:
   // Over the examples whose labels count.
   struct BatchSum {
     float counted = 0;
-    double loss = 0;
+    LossValue loss{};
   };
 
   struct Settings {
@@ -99,6 +109,10 @@ class LocalWork {
     bool keeps_momentum, corrects_momentum;
   };
   Gradients& plain_gradients();
+  void prepare(std::span<const float> start, const TrainTask& task);
+  void read_loss();
+  void free_gpu() noexcept;
+  void free_vectors() noexcept;
   const Minibatches::Part& next_part();
   void compute_batch();
   void clip_gradient();
@@ -106,41 +120,43 @@ class LocalWork {
   void stay_in_mask();
   // client.weight_decay, as far as it is for this tensor.
   float decay_of(const TensorSpec& tensor) const;
-  std::span<float> gradient_of(std::size_t tensor);
-  void apply_product(const GradientExchange::Product& product);
+  Floats gradient_of(std::size_t tensor);
+  // Calls use(w, gradient, offset, decay) for each tensor that has a gradient; on a GPU, for runs of adjacent
+  // ones.
+  template <class UseRun>
+  void for_runs(const UseRun& use);
   void give_gradient(float examples, bool has_batch, GradientExchange& exchange);
   void give_no_gradient(GradientFlow& flow);
   BatchSum add_parts(const Minibatches::Part& first, float examples);
   void rescale_gradient(float assumed, float counted);
-  void count_loss(double sum, float examples, float counted);
-  void to_own_step(std::size_t offset, std::span<float> gradient, float peers);
-  void step_by_clipped(std::span<float> gradient, const std::set<std::size_t>& summed);
-  void count(const Minibatches::Part& part, float loss);
-  std::span<float> part_of(std::size_t tensor);
+  void count_loss(const LossValue& sum, float examples, float counted);
+  void count(const Minibatches::Part& part, const LossValue& loss);
 
   Settings settings_;
   LearningRate rates_;
   float rate_;
   std::unique_ptr<Model> model_;
+  Workspace workspace_;
+  std::optional<Options>
+      optimizer_options_;  // set if the optimizer lies on a GPU, where each round makes its own
   std::unique_ptr<ClientOptimizer> optimizer_;
   std::unique_ptr<Gradients> gradients_;   // null in private work
   std::unique_ptr<PrivateSteps> private_;  // null in any other
   NoisyGradient* noisy_ = nullptr;         // of the last lot
   const bool is_stack_;                    // whose dense layers give factors where these are wanted
   Minibatches batches_;
-  FloatBuffer scratch_;  // for apply_product() and to_own_step(), or the mean gradient that is clipped
+  Minibatches::Part part_on_gpu_;
+  FloatBuffer scratch_;  // for SummedSteps
 
   Predict others_;  // empty: nobody to learn from
   float others_weight_ = 0;
 
   TrainTask task_;
-  FloatBuffer received_;  // with a mask: the weights at begin()
+  FloatBuffer fixed_values_;  // with a mask: the first weights outside it, and NaN inside
+  ConstFloats fixed_;         // the same in the workspace
   std::int64_t epoch_steps_ = 0;
   std::int64_t samples_ = 0;
-  double loss_sum_ = 0;
+  LossValue loss_sum_;
 };
-
-// The update of an algorithm that trains from the global model: weights - global.
-Update difference_update(LocalWork& work, std::span<const float> global);
 
 }  // namespace gossamer

@@ -93,7 +93,7 @@ Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
 
 Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {
   if (work.terms.task != WorkTerms::kTrain) throw std::logic_error("a phase is answered by reply()");
-  if (update && !update.value().on_device && update.value().narrow.size() == 0 &&
+  if (update && update.value().on_gpu.empty() && update.value().narrow.size() == 0 &&
       update.value().values.size() != plan_.floats()) {
     throw RunError("an update of " + std::to_string(update.value().values.size()) +
                    " values; the model has " + std::to_string(plan_.floats()));

@@ -10,7 +10,7 @@
 #include "client/state/client_state.h"
 #include "client/updates/received_models.h"
 #include "comms/parcel.h"
-#include "compression/device_encoder.h"
+#include "compression/gpu_encoder.h"
 #include "core/shard_plan.h"
 #include "privacy/clipper.h"
 #include "privacy/mechanism.h"
@@ -67,7 +67,7 @@ struct JourneySetup {
   bool trainer_keeps_state = false;
   // The base models of this process, if deltas are sent; null: the journey has its own.
   std::shared_ptr<ReceivedModels> received{};
-  std::unique_ptr<DeviceEncoder> encoder{};  // compresses updates on their device; may be null
+  std::unique_ptr<GpuEncoder> encoder{};  // compresses updates on their GPU; may be null
   // Returns the id of a client's random streams; if empty, the client's number is used.
   std::function<std::uint64_t(ClientId)> stream_of{};
   ModelMemory model_memory = ModelMemory::journey;

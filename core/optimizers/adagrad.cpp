@@ -2,35 +2,19 @@
 // JMLR 2011.
 #include "core/optimizers/adaptive_optimizer.h"
 #include "core/optimizers/methods.h"
-#include "core/simd.h"
 
 namespace gossamer {
 namespace {
 
-struct Rates {
-  float lr, weight_decay, epsilon;
-};
-
-GOSSAMER_MULTIVERSION
-void step_adagrad(float* __restrict w, const float* __restrict g, float* __restrict sum, std::size_t n,
-                  Rates rate) {
-  for (std::size_t i = 0; i < n; ++i) {
-    const float decayed = g[i] + rate.weight_decay * w[i];
-    sum[i] += decayed * decayed;
-    w[i] -= rate.lr * decayed / (std::sqrt(sum[i]) + rate.epsilon);
-  }
-}
-
 class Adagrad final : public AdaptiveOptimizer {
  public:
-  Adagrad(const Options& options, std::size_t parameter_count)
-      : AdaptiveOptimizer(options, 1, parameter_count),
+  Adagrad(const Options& options, FloatRoom room)
+      : AdaptiveOptimizer(options, 1, room),
         epsilon_(static_cast<float>(options.real("client.adagrad.epsilon"))) {}
 
   void begin_step() override {}  // its stored states count no steps
-  void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
-    step_adagrad(w.data(), g.data(), moment(0, offset), w.size(),
-                 {static_cast<float>(rate()), weight_decay(), epsilon_});
+  void step(Floats w, ConstFloats g, std::size_t offset) override {
+    apply_step(formulas::AdagradStep{static_cast<float>(rate()), weight_decay(), epsilon_}, w, g, offset);
   }
 
  private:
@@ -39,8 +23,8 @@ class Adagrad final : public AdaptiveOptimizer {
 
 }  // namespace
 
-std::unique_ptr<ClientOptimizer> make_adagrad(const Options& options, std::size_t parameter_count) {
-  return std::make_unique<Adagrad>(options, parameter_count);
+std::unique_ptr<ClientOptimizer> make_adagrad(const Options& options, FloatRoom room) {
+  return std::make_unique<Adagrad>(options, room);
 }
 
 }  // namespace gossamer

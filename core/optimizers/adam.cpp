@@ -1,31 +1,16 @@
 // Kingma, Ba: "Adam: a method for stochastic optimization", ICLR 2015. Weight decay is added to the gradient.
+// Loshchilov, Hutter: "Decoupled weight decay regularization", ICLR 2019. AdamW shrinks the weights by
+// rate * decay before each step instead.
 #include "core/optimizers/adaptive_optimizer.h"
 #include "core/optimizers/methods.h"
-#include "core/simd.h"
 
 namespace gossamer {
 namespace {
 
-struct Rates {
-  float step, weight_decay, beta1, gain1, beta2, gain2, epsilon;  // gain = 1 - beta
-  float root_correction;                                          // sqrt(1 - beta2^t)
-};
-
-GOSSAMER_MULTIVERSION
-void step_adam(float* __restrict w, const float* __restrict g, float* __restrict m, float* __restrict v,
-               std::size_t n, Rates rate) {
-  for (std::size_t i = 0; i < n; ++i) {
-    const float decayed = g[i] + rate.weight_decay * w[i];
-    m[i] = rate.beta1 * m[i] + rate.gain1 * decayed;
-    v[i] = rate.beta2 * v[i] + rate.gain2 * decayed * decayed;
-    w[i] -= rate.step * m[i] / (std::sqrt(v[i]) / rate.root_correction + rate.epsilon);
-  }
-}
-
 class Adam final : public AdaptiveOptimizer {
  public:
-  Adam(const std::string& prefix, const Options& options, std::size_t parameter_count)
-      : AdaptiveOptimizer(options, 2, parameter_count), rates_(options, prefix) {}
+  Adam(const std::string& prefix, bool is_decoupled, const Options& options, FloatRoom room)
+      : AdaptiveOptimizer(options, 2, room), rates_(options, prefix), is_decoupled_(is_decoupled) {}
 
   void set_steps(std::int64_t steps) override {
     AdaptiveOptimizer::set_steps(steps);
@@ -39,32 +24,31 @@ class Adam final : public AdaptiveOptimizer {
     beta2_power_ *= rates_.second.exact;
   }
 
-  void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
-    const Rates rates{.step = static_cast<float>(rate() / (1 - beta1_power_)),
-                      .weight_decay = weight_decay(),
-                      .beta1 = rates_.first.keep,
-                      .gain1 = rates_.first.gain,
-                      .beta2 = rates_.second.keep,
-                      .gain2 = rates_.second.gain,
-                      .epsilon = rates_.epsilon,
-                      .root_correction = static_cast<float>(std::sqrt(1 - beta2_power_))};
-    step_adam(w.data(), g.data(), moment(0, offset), moment(1, offset), w.size(), rates);
+  void step(Floats w, ConstFloats g, std::size_t offset) override {
+    const formulas::AdamStep formula{.step = static_cast<float>(rate() / (1 - beta1_power_)),
+                                     .weight_decay = is_decoupled_ ? 0 : weight_decay(),
+                                     .shrink = is_decoupled_ ? shrink() : 1,
+                                     .first = rates_.first,
+                                     .second = rates_.second,
+                                     .epsilon = rates_.epsilon,
+                                     .root_correction = static_cast<float>(std::sqrt(1 - beta2_power_))};
+    apply_step(formula, w, g, offset);
   }
 
  private:
   MomentRates rates_;
+  bool is_decoupled_;
   double beta1_power_ = 1, beta2_power_ = 1;
 };
 
 }  // namespace
 
-std::unique_ptr<ClientOptimizer> make_adam(const Options& options, std::size_t parameter_count) {
-  return make_adam_by("client.adam.", options, parameter_count);
+std::unique_ptr<ClientOptimizer> make_adam(const Options& options, FloatRoom room) {
+  return std::make_unique<Adam>("client.adam.", /*is_decoupled=*/false, options, room);
 }
 
-std::unique_ptr<ClientOptimizer> make_adam_by(const std::string& prefix, const Options& options,
-                                              std::size_t parameter_count) {
-  return std::make_unique<Adam>(prefix, options, parameter_count);
+std::unique_ptr<ClientOptimizer> make_adamw(const Options& options, FloatRoom room) {
+  return std::make_unique<Adam>("client.adamw.", /*is_decoupled=*/true, options, room);
 }
 
 }  // namespace gossamer

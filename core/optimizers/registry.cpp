@@ -16,8 +16,8 @@ std::vector<OptionSpec> moment_options(const std::string& prefix, std::vector<Op
 
 }  // namespace
 
-const Registry<ClientOptimizer, std::size_t>& client_optimizers() {
-  static const Registry<ClientOptimizer, std::size_t> table{
+const Registry<ClientOptimizer, FloatRoom>& client_optimizers() {
+  static const Registry<ClientOptimizer, FloatRoom> table{
       "client_optimizers",
       "client.optimizer",
       "sgd",
@@ -38,8 +38,7 @@ const Registry<ClientOptimizer, std::size_t>& client_optimizers() {
                  .at_most(0.999999),
              real_option("client.adam.epsilon", 1e-8, "added to the denominator").above(0)}},
            make_adam},
-          {{"adamw",
-            "adam whose weight decay is no part of the gradient",
+          {{"adamw", "adam whose weight decay is no part of the gradient",
             "Loshchilov, Hutter: Decoupled weight decay regularization, 2019",
             moment_options("client.adamw.")},
            make_adamw},
@@ -65,7 +64,8 @@ const Registry<ClientOptimizer, std::size_t>& client_optimizers() {
           {{"adamax", "adam with a decaying maximum in place of the root mean square",
             "Kingma, Ba: Adam: a method for stochastic optimization, 2015", moment_options("client.adamax.")},
            make_adamax},
-          {{"nadam", "adam with Nesterov's momentum", "Dozat: Incorporating Nesterov momentum into Adam, 2016",
+          {{"nadam", "adam with Nesterov's momentum",
+            "Dozat: Incorporating Nesterov momentum into Adam, 2016",
             moment_options("client.nadam.", {real_option("client.nadam.momentum_decay", 0.004,
                                                          "speed at which the momentum grows to beta1")
                                                  .at_least(0)

@@ -1,11 +1,9 @@
 // Stochastic gradient descent: g += weight_decay w; v <- momentum v + g; w -= lr v, or with Nesterov's
 // momentum w -= lr (g + momentum v).
-#include <algorithm>
-
 #include "core/optimizers/methods.h"
-#include "core/buffers.h"
 #include "core/error.h"
-#include "core/simd.h"
+#include "core/formulas/apply.h"
+#include "core/vectors.h"
 
 namespace gossamer {
 namespace {
@@ -14,49 +12,27 @@ struct Rates {
   float lr, weight_decay, momentum;
 };
 
-GOSSAMER_MULTIVERSION
-void step_plain(float* __restrict w, const float* __restrict g, std::size_t n, Rates rate) {
-  for (std::size_t i = 0; i < n; ++i) w[i] -= rate.lr * (g[i] + rate.weight_decay * w[i]);
-}
-
-GOSSAMER_MULTIVERSION
-void step_momentum(float* __restrict w, const float* __restrict g, float* __restrict v, std::size_t n,
-                   Rates rate) {
-  for (std::size_t i = 0; i < n; ++i) {
-    v[i] = rate.momentum * v[i] + (g[i] + rate.weight_decay * w[i]);
-    w[i] -= rate.lr * v[i];
-  }
-}
-
-GOSSAMER_MULTIVERSION
-void step_nesterov(float* __restrict w, const float* __restrict g, float* __restrict v, std::size_t n,
-                   Rates rate) {
-  for (std::size_t i = 0; i < n; ++i) {
-    const float decayed = g[i] + rate.weight_decay * w[i];
-    v[i] = rate.momentum * v[i] + decayed;
-    w[i] -= rate.lr * (decayed + rate.momentum * v[i]);
-  }
-}
-
 class Sgd final : public ClientOptimizer {
  public:
-  Sgd(Rates rates, bool nesterov, std::size_t parameter_count) : rates_(rates), nesterov_(nesterov) {
-    if (rates_.momentum != 0) velocity_.resize(parameter_count);
+  Sgd(Rates rates, bool nesterov, FloatRoom room) : rates_(rates), nesterov_(nesterov) {
+    if (rates_.momentum != 0) velocity_ = FloatVector(room);
   }
 
   void set_rate(double rate) override { rates_.lr = static_cast<float>(rate); }
   void set_weight_decay(double decay) override { rates_.weight_decay = static_cast<float>(decay); }
-  void reset() override { std::ranges::fill(velocity_, 0.0F); }
+  void reset() override { fill_floats(velocity_.floats(), 0); }
 
-  std::vector<std::span<float>> moments() override {
+  std::vector<Floats> moments() override {
     if (velocity_.empty()) return {};
-    return {velocity_};
+    return {velocity_.floats()};
   }
 
-  void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
-    if (velocity_.empty()) return step_plain(w.data(), g.data(), w.size(), rates_);
-    (nesterov_ ? step_nesterov : step_momentum)(w.data(), g.data(), velocity_.data() + offset, w.size(),
-                                                rates_);
+  void step(Floats w, ConstFloats g, std::size_t offset) override {
+    const auto [lr, decay, momentum] = rates_;
+    if (velocity_.empty()) return apply_formula(formulas::SgdStep{lr, decay}, w, g);
+    const Floats velocity = velocity_.floats().subspan(offset, w.size());
+    if (nesterov_) return apply_formula(formulas::NesterovStep{lr, decay, momentum}, w, g, velocity);
+    apply_formula(formulas::MomentumStep{lr, decay, momentum}, w, g, velocity);
   }
 
   std::optional<PlainDescent> plain_descent() const override {
@@ -67,12 +43,12 @@ class Sgd final : public ClientOptimizer {
  private:
   Rates rates_;
   bool nesterov_;
-  FloatBuffer velocity_;
+  FloatVector velocity_;
 };
 
 }  // namespace
 
-std::unique_ptr<ClientOptimizer> make_sgd(const Options& options, std::size_t parameter_count) {
+std::unique_ptr<ClientOptimizer> make_sgd(const Options& options, FloatRoom room) {
   const Rates rates{static_cast<float>(options.real("client.lr")),
                     static_cast<float>(options.real("client.weight_decay")),
                     static_cast<float>(options.real("client.momentum"))};
@@ -80,7 +56,7 @@ std::unique_ptr<ClientOptimizer> make_sgd(const Options& options, std::size_t pa
   if (nesterov && rates.momentum == 0) {
     throw ConfigError("client.nesterov = true: needs client.momentum above 0, which is 0");
   }
-  return std::make_unique<Sgd>(rates, nesterov, parameter_count);
+  return std::make_unique<Sgd>(rates, nesterov, room);
 }
 
 }  // namespace gossamer

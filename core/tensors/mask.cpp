@@ -32,8 +32,8 @@ void restore_unflagged(const std::uint8_t* flags, const float* from, float* __re
 Mask::Mask(Flags flags)
     : flags_(std::move(flags)), kept_(static_cast<std::size_t>(std::ranges::count(flags_, 1))) {}
 
-void Mask::clear_outside(std::span<float> values, std::size_t offset) const noexcept {
-  clear_unflagged(flags_.data() + offset, values.data(), values.size());
+void Mask::clear_outside(std::span<float> values) const noexcept {
+  clear_unflagged(flags_.data(), values.data(), values.size());
 }
 
 void Mask::restore_outside(std::span<float> values, std::span<const float> from) const noexcept {

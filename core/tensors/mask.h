@@ -18,9 +18,9 @@ class Mask {
   const Flags& flags() const noexcept { return flags_; }
   std::size_t kept() const noexcept { return kept_; }
 
-  // Zeroes the values whose flag is 0. `values` is the part of a vector that begins at `offset`.
-  void clear_outside(std::span<float> values, std::size_t offset = 0) const noexcept;
-  // Copies the values whose flag is 0 from `from`. Takes whole vectors, as do pack() and unpack().
+  // Zeroes the values whose flag is 0.
+  void clear_outside(std::span<float> values) const noexcept;
+  // Copies the values whose flag is 0 from `from`.
   void restore_outside(std::span<float> values, std::span<const float> from) const noexcept;
   // Returns only the values whose flag is 1, in order.
   FloatBuffer pack(std::span<const float> values) const;

@@ -13,6 +13,7 @@
 #include "engine/rules/features.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
+#include "gpu/choice.h"
 #include "pipeline/plan.h"
 #include "privacy/privacy_plan.h"
 #include "server/cohort/cohort_sampler.h"

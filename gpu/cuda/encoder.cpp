@@ -14,7 +14,7 @@ namespace {
 // What the sender keeps lies in the processor's memory, where checkpoints and other clients of the process
 // find it, and goes to the device and back with each message. So it is only without such memory that a
 // message moves fewer bytes than the values would.
-class Encoder final : public DeviceEncoder {
+class Encoder final : public GpuEncoder {
  public:
   // `any` does for pieces without a shape, and for all where the method does not depend on it.
   Encoder(const Options& options, const Plan& any, std::size_t most_floats)
@@ -87,7 +87,7 @@ class Encoder final : public DeviceEncoder {
 
 }  // namespace
 
-std::unique_ptr<DeviceEncoder> make_encoder(const Options& options, std::size_t most_floats) {
+std::unique_ptr<GpuEncoder> make_encoder(const Options& options, std::size_t most_floats) {
   const auto plan = plan_of(options.text("compression.up"), options);
   return plan ? std::make_unique<Encoder>(options, *plan, most_floats) : nullptr;
 }

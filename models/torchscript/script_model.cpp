@@ -12,7 +12,7 @@
 #include "models/batching/batched_pass.h"
 #include "models/files/model_file.h"
 #include "models/methods.h"
-#include "models/on_device.h"
+#include "gpu/libtorch/turn.h"
 #include "models/stages/script_part.h"
 #include "models/torch_reason.h"
 #include "models/torchscript/script_comparison.h"

@@ -10,7 +10,7 @@ SplitLearner::SplitLearner(const Options& options, std::unique_ptr<ModelStage> s
                            const ParameterLayout& whole)
     : stage_(std::move(stage)),
       map_(*stage_->layout(), whole),
-      optimizer_(make_client_optimizer(options, *stage_->layout())),
+      optimizer_(make_client_optimizer(options, stage_->layout()->tensors())),
       rates_(options),
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))) {}
 

@@ -16,10 +16,10 @@ namespace {
 class ClientSteps final : public ServerOptimizer {
  public:
   ClientSteps(const Options& options, const ParameterLayout& layout)
-      : rates_(options), optimizer_(make_client_optimizer(options, layout)) {}
+      : rates_(options), optimizer_(make_client_optimizer(options, layout.tensors())) {}
 
   void step(std::span<float> model, std::span<const float> pseudo_gradient) override {
-    const std::vector<std::span<float>> moments = optimizer_->moments();
+    const std::vector<Floats> moments = optimizer_->moments();
     if (state_.empty()) {
       state_.resize(moments.size(), FloatBuffer(model.size(), 0.0F));
       state_.emplace_back(1, 0.0F);  // steps so far; exact up to 2^24
@@ -28,7 +28,7 @@ class ClientSteps final : public ServerOptimizer {
       throw FileError("checkpoint: its moments are not those of client.optimizer");
     for (std::size_t i = 0; i < moments.size(); ++i) {
       state_[i].resize(moments[i].size());
-      std::ranges::copy(state_[i], moments[i].begin());
+      copy_floats(state_[i], moments[i]);
     }
     const auto steps = static_cast<Round>(state_.back()[0]++);
     optimizer_->set_steps(steps);
@@ -37,7 +37,7 @@ class ClientSteps final : public ServerOptimizer {
     FloatBuffer gradient(pseudo_gradient.begin(), pseudo_gradient.end());
     scale(gradient, -1);
     optimizer_->step(model, gradient, 0);
-    for (std::size_t i = 0; i < moments.size(); ++i) std::ranges::copy(moments[i], state_[i].begin());
+    for (std::size_t i = 0; i < moments.size(); ++i) copy_floats(moments[i], state_[i]);
   }
 
   std::vector<FloatBuffer>& state() override { return state_; }

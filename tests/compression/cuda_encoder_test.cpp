@@ -13,22 +13,20 @@
 namespace gossamer::cuda {
 namespace {
 
-class OnAGpu final : public DeviceFloats {
+class CopyingGpu final : public Gpu {
  public:
-  OnAGpu(const FloatBuffer& values, const Stream& stream) : memory_(values.size()), stream_(stream) {
-    copy(memory_.data(), values.data(), values.size() * sizeof(float), stream);
-    stream.wait();
+  std::shared_ptr<float> allocate(std::size_t count) override {
+    const auto memory = std::make_shared<DeviceBuffer<float>>(count);
+    return {memory, memory->data()};
   }
-  std::size_t size() const noexcept override { return memory_.size(); }
-  const float* address() const noexcept override { return memory_.data(); }
-  void read(std::size_t begin, std::span<float> out) const override {
-    copy(out.data(), memory_.data() + begin, out.size_bytes(), stream_);
+  void copy(ConstFloats from, Floats to) override {
+    cuda::copy(to.data(), from.data(), to.size() * sizeof(float), stream_);
     stream_.wait();
   }
+  void apply(const Formula&, std::span<float* const>, std::size_t) override { FAIL() << "it only copies"; }
 
  private:
-  DeviceBuffer<float> memory_;
-  const Stream& stream_;
+  Stream stream_;
 };
 
 ParameterLayout layout_of_four() {
@@ -41,23 +39,23 @@ ParameterLayout layout_of_four() {
 class CudaEncoder : public testing::TestWithParam<std::size_t> {};
 
 TEST_P(CudaEncoder, SendsWhatTheProcessorSends) {
-  // Needs the device itself; device_encoder_test.cpp goes the same way everywhere, without kernels.
+  // Needs the device itself; gpu_encoder_test.cpp goes the same way everywhere, without kernels.
   if (const std::string why = why_no_device(); !why.empty()) GTEST_SKIP() << why;
   const Options options = options_of(device_cases()[GetParam()]);
   const ParameterLayout layout = layout_of_four();
   const auto compressor = up_compressors().make(options, layout);
   const auto encoder = make_encoder(options, layout.size());
   ASSERT_NE(encoder, nullptr);
-  const Stream stream;
+  CopyingGpu gpu;
   FloatBuffer here(compressor->state_floats(), 0.0F), there = here;
   for (std::uint64_t message = 1; message <= 6; ++message) {
     const FloatBuffer values = device_values(layout.size(), Content::normal, message);
     const MessageContext context{static_cast<Round>(message), 0.5};
     Rng first(9, Purpose::compression, 0, message), second = first;
     const Compressed wanted = compressor->compress(SharedFloats::of(values), here, context, first);
-    const OnAGpu far(values, stream);
-    const Compressed got =
-        compressor->compress(DevicePart{far, 0, layout.size()}, *encoder, there, context, second);
+    const FloatVector far({values.size(), &gpu});
+    copy_floats(values, far.floats());
+    const Compressed got = compressor->compress(far.floats(), *encoder, there, context, second);
     EXPECT_TRUE(std::ranges::equal(got.payload.bytes, wanted.payload.bytes));
     EXPECT_TRUE(std::ranges::equal(there, here));
   }

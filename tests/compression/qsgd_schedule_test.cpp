@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "gpu/cuda/plan.h"
 #include "core/error.h"
+#include "gpu/cuda/plan.h"
 #include "tests/compression/messages.h"
 
 namespace gossamer {

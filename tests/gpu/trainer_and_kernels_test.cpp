@@ -36,13 +36,16 @@ TEST_P(TrainerAndKernels, GiveTheModelOfTheCpu) {
 TEST(UnfitKernels, LeaveTheCompressionToTheCpu) {
   const std::map<std::string, std::string> keys{
       {"compression.up", "top_k"}, {"run.rounds", "2"}, {"client.local_steps", "2"}, {"run.device", "cuda"}};
-  const Outcome by_kernels = simulate(keys, 2);
-  fibres::record().launched.clear();
-  fibres::refuse_kernels();
+  fibres::refuse_kernels(true);
   testing::internal::CaptureStdout();
   const Outcome by_cpu = simulate(keys, 2);
-  EXPECT_THAT(testing::internal::GetCapturedStdout(), testing::HasSubstr("kernels cannot run on cuda:0"));
+  EXPECT_THAT(testing::internal::GetCapturedStdout(),
+              testing::AllOf(testing::HasSubstr("kernels cannot run on cuda:0"),
+                             testing::HasSubstr("operators serve")));
   EXPECT_THAT(fibres::record().launched, testing::IsEmpty());
+  fibres::refuse_kernels(false);
+  const Outcome by_kernels = simulate(keys, 2);
+  EXPECT_THAT(fibres::record().launched, testing::Not(testing::IsEmpty()));
   EXPECT_EQ(by_cpu.model, by_kernels.model);
 }
 

@@ -125,7 +125,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
   endif()
   if(NOT GOSSAMER_SANITIZE)
     gossamer_python_test(gpu_stand_in gpu CASES Quick Counts Faults)
-    gossamer_python_test(gpu_stand_in_slow gpu SLOW CASES Slow Ranks)
+    gossamer_python_test(gpu_stand_in_slow gpu SLOW CASES Methods Models Precisions Accuracy Ranks Sites EachStep)
     set_property(TEST integration.gpu_stand_in integration.gpu_stand_in_slow APPEND PROPERTY ENVIRONMENT
                  GOSSAMER_STAND_IN=${GOSSAMER_STAND_IN})
 

@@ -2,12 +2,12 @@
 """Runs with run.device = cuda against those on the CPU.
 
 GOSSAMER_STAND_IN names the libraries of the stand-in (tests/gpu/stand_ins). Without it the GPU is a real one, which
-can run Quick and Slow.
+can run all but Sites, Counts, EachStep and Faults.
 """
 
-import itertools
 import json
 import os
+import pathlib
 import struct
 import subprocess
 import unittest
@@ -20,6 +20,8 @@ from exported_modules import FOLDER as EXPORTED
 from fleets import LIMIT_S, PROGRAM, Runs, address_of
 
 STAND_IN = os.environ.get("GOSSAMER_STAND_IN", "")
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+MNIST = pathlib.Path(os.environ.get("GOSSAMER_DATA", ROOT.parent / "shared/data")) / "mnist"
 KEYS = {"data.clients": 3, "cohort.fraction": 1, "data.digits.samples_per_client": 20, "data.digits.test_samples": 20,
         "run.rounds": 2, "run.eval_every": 1, "model.name": "mlp", "model.mlp.hidden": "7,7"}
 PRIVATE = {"privacy.mechanism": "gaussian", "privacy.placement": "central", "privacy.clip_norm": 1,
@@ -27,6 +29,10 @@ PRIVATE = {"privacy.mechanism": "gaussian", "privacy.placement": "central", "pri
 ADAM = {"client.optimizer": "adam", "client.lr": 0.001}
 RING = {"algorithm.name": "sync_sgd", "topology.name": "ring", "client.local_steps": 2}
 FACTORS = {**RING, "algorithm.sync_sgd.factors": "shorter"}
+WIDE = {"model.mlp.hidden": "300,101", "client.batch_size": 32, "data.digits.samples_per_client": 64}
+BATCH_BYTES = 10 * (4 * 784 + 8)
+NEEDS = {"sync_sgd": RING, "adaptive_tau": {"sync.budget_s": 100}, "diloco": {"client.local_steps": 10},
+         "codistillation": {"topology.name": "gossip", "algorithm.codistillation.burn_in_rounds": 0}}
 
 
 def setUpModule():
@@ -34,6 +40,8 @@ def setUpModule():
 
 
 def words_of(keys):
+    if isinstance(keys, list):
+        return keys
     keys = {**KEYS, **keys}
     if "model.file" in keys:
         del keys["model.name"]
@@ -113,6 +121,13 @@ class OnGpu(Runs):
         self.assertAlmostEqual(*losses, delta=1e-4 if STAND_IN else 1e-2)
         return differences.max()
 
+    def listed(self, setting):
+        groups = json.loads(subprocess.check_output([PROGRAM, "list", "--json"]))["registries"]
+        return [method["name"] for group in groups if group["chooser"] == setting for method in group["methods"]]
+
+    def teacher(self):
+        return {"distillation.teacher": self.succeed({"model.name": "logistic"}, "cpu").folder / "model.safetensors"}
+
     def file(self, make, way="scripted"):
         return {"model.file": modules.save(make, way, self.top / f"{make.__name__}_{way}.pt")}
 
@@ -134,38 +149,48 @@ class Quick(OnGpu):
                     "algorithm.name": "fednova"})
 
 
-class Slow(OnGpu):
-    def listed(self, setting):
-        groups = json.loads(subprocess.check_output([PROGRAM, "list", "--json"]))["registries"]
-        return [method["name"] for group in groups if group["chooser"] == setting for method in group["methods"]]
-
+class Methods(OnGpu):
     def test_all_algorithms(self):
-        needs = {"sync_sgd": RING, "adaptive_tau": {"sync.budget_s": 100}, "diloco": {"client.local_steps": 10},
-                 "codistillation": {"topology.name": "gossip", "algorithm.codistillation.burn_in_rounds": 0}}
-        self.agree(*({"algorithm.name": name, **needs.get(name, {})} for name in self.listed("algorithm.name")))
+        self.agree(*({"algorithm.name": name, **NEEDS.get(name, {})} for name in self.listed("algorithm.name")))
 
     def test_all_optimizers(self):
-        self.agree(*({**ADAM, "client.optimizer": name} for name in self.listed("client.optimizer")))
+        self.agree(*({**ADAM, "client.optimizer": name, "client.weight_decay": 0.1}
+                     for name in self.listed("client.optimizer")))
 
-    def test_built_in_models_on_both_paths(self):
-        self.agree(*({"model.name": name, "algorithm.name": algorithm, "client.local_steps": 1}
-                     for name in ("logistic", "lenet", "cnn", "dp_cnn", "easgd_cnn")
-                     for algorithm in ("fedavg", "fedprox")))
+    def test_the_ways_of_a_ring(self):
+        momentum = {"client.momentum": 0.9, "client.lr": 0.02}
+        self.agree(*({**RING, **keys} for keys in (
+            WIDE, {**WIDE, **momentum}, {**WIDE, **ADAM, "algorithm.sync_sgd.factors": "never"},
+            {**ADAM, "client.clip_gradients": 0.1, "client.weight_decay": 0.1, "client.decay_all": "false"},
+            {"client.micro_batch_size": 4}, {"data.partition": "dirichlet", "client.local_steps": 0},
+            {**momentum, "compression.up": "dgc"}, {**WIDE, **momentum, "compression.up": "dgc"},
+            {**ADAM, "compression.up": "powersgd"}, self.file(modules.cnn), self.teacher())))
 
-    def test_modules_on_both_paths(self):
+
+class Models(OnGpu):
+    def test_built_in_models(self):
+        self.agree(*({"model.name": name, "client.local_steps": 1}
+                     for name in ("logistic", "lenet", "cnn", "dp_cnn", "easgd_cnn")))
+
+    def test_modules(self):
         files = [self.file(make, way) for make in (modules.cnn, modules.Lstm, modules.Transformer)
                  for way in ("scripted", "traced")]
         files += [self.file(modules.Packed), self.file(modules.Travelling),
                   {**self.file(modules.Restless), "model.loss": "module"}]
-        self.agree(*({**file, "algorithm.name": algorithm, "client.momentum": 0.5, "client.weight_decay": 0.1}
-                     for file in files for algorithm in ("fedavg", "fedprox")))
+        self.agree(*({**file, "algorithm.name": "fedprox", "client.momentum": 0.5, "client.weight_decay": 0.1}
+                     for file in files))
 
-    def test_features_that_work_on_the_hosts_floats(self):
-        teacher = self.succeed({"model.name": "logistic"}, "cpu").folder / "model.safetensors"
+    def test_features(self):
         self.agree(
-            {"distillation.teacher": teacher},
+            self.teacher(),
             {"pruning.method": "magnitude", "pruning.sparsity": 0.5, "run.rounds": 4},
             {"pruning.method": "structured_updates"},
+            {"pruning.method": "structured_updates", **ADAM, "client.clip_gradients": 0.1},
+            {"client.weight_decay": 0.1, "client.decay_all": "false", "algorithm.name": "scaffold"},
+            {"client.lr_schedule": "inverse_sqrt", "client.local_epochs": 3},
+            {"client.optimizer_state": "keep", **ADAM},
+            {"algorithm.name": "lbfgs", "client.micro_batch_size": 7},
+            {"algorithm.name": "eamsgd", "sync.mode": "async"},
             {"quantization.method": "calibrate"},
             {"model.personal": "fc3", "server.evaluate": "clients"},
             {"client.class_weights": "balanced", "model.label_smoothing": 0.1, **ADAM},
@@ -175,14 +200,31 @@ class Slow(OnGpu):
             {**FACTORS, "model.name": "lenet", "client.class_weights": "balanced"},
             {"topology.name": "gossip", "sync.mode": "ssp"})
 
-    def test_lower_precisions_stay_near_float32_on_both_paths(self):
-        teacher = self.succeed({"model.name": "logistic"}, "cpu").folder / "model.safetensors"
-        models = [{}, {"model.name": "lenet", "client.class_weights": "balanced"}, {"distillation.teacher": teacher},
+    def test_a_checkpoint_resumes_in_the_other_place(self):
+        for keys in ({**ADAM, "client.optimizer_state": "keep"}, {"algorithm.name": "scaffold"},
+                     {"algorithm.name": "eamsgd"}, {**RING, **WIDE, "client.momentum": 0.9, "client.lr": 0.02}):
+            whole = self.succeed(keys, "cpu")
+            for first, second in ("cuda", "cpu"), ("cpu", "cuda"):
+                with self.subTest(keys, first=first):
+                    folder = self.succeed({**keys, "run.rounds": 1}, first).folder
+                    self.compare(whole, Run(folder, {**keys, "run.resume": "true"}, second))
+
+    def test_a_module_that_needs_the_cpu_is_refused_at_the_start(self):
+        run = Run(self.new_path(), {**self.file(modules.OnTheCpu), **PRIVATE}, "cuda")
+        self.assertEqual(run.code, 2, run.said)
+        self.assertRegex(run.said, "fails there, but not on the CPU: .*no GPUs here")
+        self.assertFalse(run.folder.exists())
+
+
+class Precisions(OnGpu):
+    def test_bfloat16_stays_near_float32(self):
+        models = [{}, {"model.name": "lenet", "client.class_weights": "balanced"}, self.teacher(),
+                  {**FACTORS, "model.name": "lenet"},
                   *(self.file(make) for make in (modules.cnn, modules.Lstm, modules.Transformer)),
                   {"model.file": EXPORTED / "2.16/images.pt2"}, {**self.file(modules.Restless), "model.loss": "module"}]
-        for model, algorithm in itertools.product(models, ("fedavg", "fedprox")):
-            with self.subTest(model=model, algorithm=algorithm):
-                keys = {**model, "algorithm.name": algorithm, "client.momentum": 0.5}
+        for model in models:
+            with self.subTest(model):
+                keys = {**model, "client.momentum": 0.5}
                 start, exact, rounded = (weights_in(self.succeed({**keys, **more}).folder)
                                          for more in ({"client.lr": 1e-9}, {}, {"run.precision": "bfloat16"}))
                 self.assertGreater(error := np.linalg.norm(rounded - exact), 0)
@@ -195,20 +237,46 @@ class Slow(OnGpu):
         np.testing.assert_array_equal(one, again)
         self.assertGreater(np.abs(one - other).max(), 1e-3)
 
-    def test_a_module_that_needs_the_cpu_is_refused_at_the_start(self):
-        run = Run(self.new_path(), {**self.file(modules.OnTheCpu), **PRIVATE}, "cuda")
-        self.assertEqual(run.code, 2, run.said)
-        self.assertRegex(run.said, "fails there, but not on the CPU: .*no GPUs here")
-        self.assertFalse(run.folder.exists())
+
+class Accuracy(OnGpu):
+    def expect_accuracy_of_cpu(self, words, least, ranks=0):
+        here, there = (last_round_in(self.succeed(words, device, ranks=ranks).folder)["test_accuracy"]
+                       for device in ("cpu", "cuda"))
+        print(f"accuracy {here:.4f} on the CPU, {there:.4f} on the GPU:", *words, flush=True)
+        self.assertGreater(here, least)
+        self.assertAlmostEqual(there, here, delta=0.01)
+
+    def test_the_ring_of_the_readme(self):
+        self.expect_accuracy_of_cpu([ROOT / "experiments/cluster/ring.ini"], 0.95, ranks=4)
+
+    @unittest.skipUnless(MNIST.is_dir(), f"MNIST is not in {MNIST} (GOSSAMER_DATA)")
+    def test_fedavg_and_easgd_on_mnist_under_mpirun(self):
+        for algorithm in "fedavg", "easgd":
+            self.expect_accuracy_of_cpu(
+                f"--algorithm.name {algorithm} --data.dataset mnist --data.path {MNIST} --data.clients 3 "
+                "--data.partition iid --cohort.fraction 1 --model.name mlp --client.batch_size 32 "
+                "--client.local_steps 100 --run.rounds 10 --run.eval_every 10".split(), 0.9, ranks=4)
 
 
 class Ranks(OnGpu):
-    def test_easgd_and_a_ring_under_mpirun(self):
-        for keys in ({"algorithm.name": "easgd"}, {**FACTORS, "model.mlp.hidden": "101,101"}):
+    def test_easgd_and_rings_under_mpirun(self):
+        for keys in ({"algorithm.name": "easgd"}, {**FACTORS, "model.mlp.hidden": "101,101"}, {**RING, **WIDE}):
             with self.subTest(keys):
                 run = self.agree(keys, ranks=3)
-                self.assertEqual(sorted(run.counts("devices")), [1, 1, 2])  # a bit per GPU
+                if STAND_IN:
+                    self.assertEqual(sorted(run.counts("devices")), [1, 1, 2])  # a bit per GPU
 
+    def test_a_ring_sends_buckets_during_the_backward_pass(self):
+        keys = {**RING, "model.mlp.hidden": "1100,1100,1100", "algorithm.sync_sgd.factors": "never",
+                "client.momentum": 0.5}
+        run = self.agree(keys, ranks=3)
+        # Each layer is a bucket, and the first step only watches.
+        if STAND_IN:
+            self.assertEqual(run.counts("early"), [2 * 3] * 3)
+        np.testing.assert_array_equal(weights_in(run.folder), weights_in(self.succeed(keys).folder))
+
+
+class Sites(OnGpu):
     def site(self, keys, **stand_in):
         """A server without a GPU, and its one client."""
         address = address_of(self.free_port())
@@ -231,16 +299,59 @@ class Ranks(OnGpu):
         self.assertRegex(self.finish(client, code=3), r"gossamer: the GPU has failed.*assert triggered\n\Z")
 
 
-class Counts(OnGpu):
+class Steps(OnGpu):
     def per_step(self, keys, *names):
-        few, more = (self.succeed({**keys, "data.clients": 1, "run.rounds": 1, "client.local_steps": steps})
-                     for steps in (1, 5))
-        return [(more.counts(name)[0] - few.counts(name)[0]) / 4 for name in names]
+        """Returns what a further step of one client adds to these counts."""
+        keys = {"data.clients": 1, "run.rounds": 1, **keys}
+        few, more = (self.succeed({**keys, "client.local_steps": steps}) for steps in (1, 5))
+        steps = 4 * keys["data.clients"] * keys["run.rounds"]
+        return [(more.counts(name)[0] - few.counts(name)[0]) / steps for name in names]
 
-    def test_a_step_makes_at_most_five_blocking_copies(self):
-        restless = {**self.file(modules.Restless), **ADAM}
-        for keys, copies in ({}, 2), ({**self.file(modules.cnn), **ADAM}, 4), (restless, 5):
-            self.assertEqual(self.per_step(keys, "blocking"), [copies], keys)
+    def expect_only_batches(self, *cases):
+        for keys in cases:
+            with self.subTest(keys):
+                self.assertEqual(self.per_step(keys, "sent", "fetched", "blocking"), [BATCH_BYTES, 0, 0])
+
+
+class EachStep(Steps):
+    def test_of_each_algorithm_moves_only_its_batch(self):
+        by_parts = {"lbfgs", "conjugate_gradient", "fedsgd"}
+        needs = {**NEEDS, "codistillation": {**NEEDS["codistillation"], "data.clients": 3, "run.rounds": 2},
+                 "adaptive_tau": {**NEEDS["adaptive_tau"], "sync.local_steps": "fixed"}}
+        self.expect_only_batches(*({"algorithm.name": name, **needs.get(name, {})}
+                                   for name in self.listed("algorithm.name") if name not in {"sync_sgd", *by_parts}))
+        for name in by_parts:  # their one batch has all examples
+            with self.subTest(name):
+                keys = {"algorithm.name": name, "data.clients": 1, "run.rounds": 1}
+                whole, parts = (self.succeed({**keys, "client.micro_batch_size": size}) for size in (20, 4))
+                for count in "sent", "fetched", "blocking":
+                    self.assertEqual(parts.counts(count), whole.counts(count), count)
+
+    def test_of_each_optimizer_moves_only_its_batch(self):
+        self.expect_only_batches(*({**ADAM, "client.optimizer": name} for name in self.listed("client.optimizer")))
+
+    def test_with_a_feature_moves_only_its_batch(self):
+        self.expect_only_batches(
+            self.teacher(), {"pruning.method": "structured_updates"}, {"client.class_weights": "balanced"},
+            {"client.micro_batch_size": 4}, {"client.optimizer_state": "keep", **ADAM}, PRIVATE,
+            {"model.name": "lenet"}, self.file(modules.Lstm), self.file(modules.Transformer),
+            {"model.file": EXPORTED / "2.16/images.pt2"})
+
+
+class Counts(Steps):
+    def test_a_step_moves_only_its_batch(self):
+        self.expect_only_batches({**self.file(modules.cnn), **ADAM, "algorithm.name": "fedprox",
+                                  "client.clip_gradients": 0.1})
+
+    def test_a_step_of_a_ring_moves_the_gradient_once_each_way(self):
+        keys = {**RING, "data.clients": 2, "model.mlp.hidden": "64,64", "algorithm.sync_sgd.factors": "never"}
+        gradient_bytes = 4 * (785 * 64 + 65 * 64 + 65 * 10)
+        self.assertEqual(self.per_step(keys, "sent", "fetched", "blocking"),
+                         [BATCH_BYTES + gradient_bytes, gradient_bytes, 0])
+
+    def test_a_step_with_factors_makes_one_pass(self):
+        # Three products forward, two backward, and one for the last layer's weight, which has no factors.
+        self.assertEqual(self.per_step({**FACTORS, "data.clients": 2, "model.mlp.hidden": "64,64"}, "strict"), [6])
 
     def test_all_products_of_a_step_have_its_precision(self):
         for keys in {}, ADAM:
@@ -276,6 +387,12 @@ class Faults(OnGpu):
             self.assertEqual(run.code, 3, run.said)
             self.assertRegex(run.said, r"gossamer: CUDA out of memory.*client.batch_size.*\n\Z")
             self.assertNotIn("out of the run", run.said)
+
+    def test_a_private_run_ends_if_only_its_optimizer_does_not_fit(self):
+        keys = {**PRIVATE, "model.mlp.hidden": "100"}  # of 0.3 MiB
+        self.succeed(keys, STAND_IN_MIB=2)
+        run = Run(self.new_path(), {**keys, **ADAM, "client.optimizer": "amsgrad"}, "cuda", STAND_IN_MIB=2)
+        self.assertEqual(run.code, 3, run.said)
 
     def test_a_private_run_ends_with_its_gpu(self):
         run = Run(self.new_path(), {**PRIVATE, "run.rounds": 50, "run.eval_every": 50}, "cuda", STAND_IN_BREAK=2000)

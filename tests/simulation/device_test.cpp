@@ -3,7 +3,7 @@
 
 #include <cstdlib>
 
-#include "client/descriptions.h"
+#include "gpu/choice.h"
 #include "tests/simulation/simulated.h"
 
 namespace gossamer {

@@ -42,15 +42,14 @@ class AdaptiveTauTrainer final : public LocalTrainer {
       throw ForeignState(task.client);
     }
     TauReport report;
-    work_.begin(task);
+    const auto guard = work_.begin_at(global, task);
     const std::int64_t steps = work_.steps();
-    std::ranges::copy(global, work_.weights().begin());
     if (steps > 0) {
       report.loss = static_cast<double>(work_.look(here_));
       add_to_sketch(here_, 0, report.gradient);
     }
     if (steps > 0 && !state.empty()) {
-      std::ranges::copy(state[0], work_.weights().begin());
+      work_.workspace().put(state[0], work_.weights());
       const auto loss = static_cast<double>(work_.look(there_));
       const double distance = norm_of_difference(std::span(state[0]).first(trained), global.first(trained));
       if (distance > 0) {
@@ -58,13 +57,14 @@ class AdaptiveTauTrainer final : public LocalTrainer {
         report.beta = norm_of_difference(there_, here_) / distance;
       }
     }
-    std::ranges::copy(global, work_.weights().begin());
+    work_.workspace().put(global, work_.weights());
     const auto start = std::chrono::steady_clock::now();
     for (std::int64_t left = steps; left > 0; --left) work_.step();
+    const std::span<const float> weights = work_.end();  // waits for a GPU
     const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - start;
     report.step_s = steps > 0 ? elapsed.count() / static_cast<double>(steps) : 0;
 
-    Update update = difference_update(work_, global);
+    Update update = work_.end_with_difference(global);
     if (!is_finite(report, update)) {
       // Said so that the server can tell it from an attack: nothing to add, and a loss beyond all bounds.
       const double step_s = report.step_s;
@@ -76,7 +76,7 @@ class AdaptiveTauTrainer final : public LocalTrainer {
       state.clear();
     } else {
       state.resize(1);
-      state[0].assign(work_.weights().begin(), work_.weights().end());
+      state[0].assign(weights.begin(), weights.end());
     }
     update.info.notes.set(report);
     return update;

@@ -6,12 +6,11 @@
 
 #include <utility>
 
-#include "client/device.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
-#include "models/on_device.h"
+#include "gpu/libtorch/turn.h"
 
 namespace gossamer {
 namespace {
@@ -19,18 +18,19 @@ namespace {
 // Neighbours' models, which predict on the trainer's own replica.
 class Teachers {
  public:
-  Teachers(const Options& options, Model& model)
-      : model_(model),
-        device_(device_of(options)),
-        down_(down_compressors().make(options, *model.layout())) {}
+  Teachers(const Options& options, Workspace& workspace)
+      : workspace_(workspace),
+        model_(workspace.model()),
+        down_(down_compressors().make(options, *model_.layout())) {}
 
-  // Decodes the task's teacher models. Returns whether there are any.
+  // Decodes the task's teacher models into the workspace. Returns whether there are any.
   bool decode_teachers(const TrainTask& task) {
     models_.clear();
+    placed_.clear();
     for (const Compressed& content : task.teachers) {
       FloatBuffer values(model_.layout()->size());
       if (const auto read = down_->decompress(content, values); read) {
-        models_.push_back(std::move(values));
+        placed_.push_back(workspace_.place_to_change(models_.emplace_back(std::move(values))));
       } else {
         log_warning("client " + std::to_string(task.client) + ", round " + std::to_string(task.round) +
                     ": left out a neighbour's model: " + read.fault().reason);
@@ -42,11 +42,12 @@ class Teachers {
   // Returns the mean of the teachers' probabilities, [labels, classes].
   at::Tensor predict(const at::Tensor& features) {
     const at::NoGradGuard no_grad;
-    const BorrowedReplica borrowed(model_);
+    const BorrowedReplica borrowed(workspace_);
+    const GpuTurn exact(workspace_.device());
     at::Tensor sum;
-    for (FloatBuffer& values : models_) {
-      model_.view_into(values);
-      const at::Tensor probabilities = forward_on_device(device_, model_, features).softmax(1);
+    for (const Floats values : placed_) {
+      workspace_.view_into(values);
+      const at::Tensor probabilities = model_.forward(features).softmax(1);
       sum = sum.defined() ? sum.add_(probabilities) : probabilities;
     }
     return sum.div_(static_cast<double>(models_.size())).contiguous();
@@ -56,39 +57,42 @@ class Teachers {
   // Lends the replica to the teachers, and restores it for the trainer even if a prediction throws.
   class BorrowedReplica {
    public:
-    explicit BorrowedReplica(Model& model) : model_(model) { model_.set_training(false); }
+    explicit BorrowedReplica(Workspace& workspace) : workspace_(workspace) {
+      workspace_.model().set_training(false);
+    }
     ~BorrowedReplica() {
-      model_.view_into(model_.values());
-      model_.set_training(true);
+      workspace_.view_into(workspace_.weights());
+      workspace_.model().set_training(true);
     }
     BorrowedReplica(const BorrowedReplica&) = delete;
     BorrowedReplica& operator=(const BorrowedReplica&) = delete;
 
    private:
-    Model& model_;
+    Workspace& workspace_;
   };
 
+  Workspace& workspace_;
   Model& model_;
-  at::Device device_;
   std::unique_ptr<Compressor> down_;
   std::vector<FloatBuffer> models_;
+  std::vector<Floats> placed_;
 };
 
 class CodistillationTrainer final : public LocalTrainer {
  public:
   CodistillationTrainer(const Options& options, std::unique_ptr<Model> model)
       : work_(options, std::move(model)),
-        teachers_(options, work_.model()),
+        teachers_(options, work_.workspace()),
         weight_(static_cast<float>(options.real("algorithm.codistillation.weight"))) {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    work_.begin_at(global, task);
+    const auto guard = work_.begin_at(global, task);
     work_.resume_optimizer();
     if (weight_ > 0 && teachers_.decode_teachers(task))
       work_.learn_from([this](const at::Tensor& features) { return teachers_.predict(features); }, weight_);
     for (std::int64_t done = 0; task.goes_on(done, work_.steps()); ++done) work_.step();
     work_.keep_optimizer();
-    return difference_update(work_, global);
+    return work_.end_with_difference(global);
   }
 
  private:

@@ -15,19 +15,21 @@ class DownpourTrainer final : public LocalTrainer {
   DownpourTrainer(const Options& options, std::unique_ptr<Model> model) : work_(options, std::move(model)) {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    work_.begin_at(global, task);
+    const auto guard = work_.begin_at(global, task);
     const float lr = work_.rate();
     Update update{{{}, FloatBuffer(global.size(), 0.0F)}};
+    const std::size_t trained = work_.model().layout()->parameter_count();
+    const std::span<float> steps = std::span(update.values).first(trained);
+    const Floats sum = work_.workspace().place_to_change(steps);
     for (std::int64_t left = work_.steps(); left > 0; --left) {
-      work_.gradient_step([&](std::span<float> w, std::span<const float> gradient, std::size_t offset) {
-        const std::span<float> sum = std::span<float>(update.values).subspan(offset, w.size());
-        add_scaled(sum, -lr, gradient);
+      work_.gradient_step([&](Floats w, ConstFloats gradient, std::size_t offset) {
+        add_scaled(sum.subspan(offset, w.size()), -lr, gradient);
         add_scaled(w, -lr, gradient);
       });
     }
+    work_.workspace().fetch(sum, steps);
     // Batch-norm statistics have no gradient: they travel as differences.
-    const std::size_t trained = work_.model().layout()->parameter_count();
-    subtract(work_.weights().subspan(trained), global.subspan(trained),
+    subtract(work_.end().subspan(trained), global.subspan(trained),
              std::span<float>(update.values).subspan(trained));
     update.info = work_.info();
     return update;

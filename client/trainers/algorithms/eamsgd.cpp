@@ -10,18 +10,14 @@ namespace {
 class MomentumElasticTrainer final : public ElasticTrainer {
  public:
   MomentumElasticTrainer(const Options& options, std::unique_ptr<Model> model)
-      : MomentumElasticTrainer(options, model, model->layout()->parameter_count()) {}
-
- private:
-  MomentumElasticTrainer(const Options& options, std::unique_ptr<Model>& model, std::size_t trained)
-      : ElasticTrainer(options, std::move(model), "eamsgd", {trained}),
+      : ElasticTrainer(options, std::move(model), "eamsgd", /*has_velocity=*/true),
         momentum_(static_cast<float>(options.real("algorithm.eamsgd.momentum"))) {}
 
+ private:
   // With y = x + delta v, where the gradient is taken: x + (delta v - lr g) = y - lr g.
-  void step(TrainingState& state) override {
-    const std::span<float> velocity = state[1];
+  void step(Floats velocity) override {
     add_scaled(work_.weights().first(velocity.size()), momentum_, velocity);
-    work_.gradient_step([&](std::span<float> w, std::span<const float> gradient, std::size_t offset) {
+    work_.gradient_step([&](Floats w, ConstFloats gradient, std::size_t offset) {
       momentum_step(w, velocity.subspan(offset, w.size()), gradient, momentum_, work_.rate());
     });
   }

@@ -9,10 +9,10 @@ namespace {
 class PlainElasticTrainer final : public ElasticTrainer {
  public:
   PlainElasticTrainer(const Options& options, std::unique_ptr<Model> model)
-      : ElasticTrainer(options, std::move(model), "easgd", {}) {}
+      : ElasticTrainer(options, std::move(model), "easgd", /*has_velocity=*/false) {}
 
  private:
-  void step(TrainingState&) override { work_.step(); }
+  void step(Floats) override { work_.step(); }
 };
 
 }  // namespace

@@ -14,12 +14,13 @@ constexpr std::size_t kSaid = 2;  // samples and loss of the last training
 }  // namespace
 
 ElasticTrainer::ElasticTrainer(const Options& options, std::unique_ptr<Model> model,
-                               const std::string& method, std::vector<std::size_t> more)
+                               const std::string& method, bool has_velocity)
     : work_(options, std::move(model)),
       alpha_(static_cast<float>(elastic_alpha(options, method))),
       on_request_(options.text("sync.pull") == "on_request"),
-      more_(std::move(more)) {
-  if (on_request_) more_.insert(more_.end(), {work_.weights().size(), kSaid});
+      has_velocity_(has_velocity) {
+  if (has_velocity_) more_.push_back(work_.model().layout()->parameter_count());
+  if (on_request_) more_.insert(more_.end(), {work_.model().layout()->size(), kSaid});
 }
 
 Update ElasticTrainer::train(std::span<const float> centre, const TrainTask& task) {
@@ -51,12 +52,16 @@ void ElasticTrainer::go_on(const TrainTask& task) {
 
 void ElasticTrainer::work(const TrainTask& task, std::span<const float> offset, float factor) {
   TrainingState& state = *task.state;
-  work_.begin_at(state[0], task);
+  const auto guard = work_.begin_at(state[0], task);
+  Workspace& workspace = work_.workspace();
+  const std::span<float> kept_velocity = has_velocity_ ? state[1] : std::span<float>();
+  const Floats velocity = workspace.place_to_change(kept_velocity);
   const std::int64_t steps = work_.steps();
-  if (steps > 0) step(state);
-  add_scaled(work_.weights(), -factor, offset);
-  for (std::int64_t done = 1; done < steps; ++done) step(state);
-  std::ranges::copy(work_.weights(), state[0].begin());
+  if (steps > 0) step(velocity);
+  add_scaled(work_.weights(), -factor, workspace.place(offset));
+  for (std::int64_t done = 1; done < steps; ++done) step(velocity);
+  workspace.fetch(velocity, kept_velocity);
+  std::ranges::copy(work_.end(), state[0].begin());
 }
 
 void ElasticTrainer::open_state(const TrainTask& task, std::span<const float> centre) const {

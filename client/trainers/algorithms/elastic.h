@@ -20,20 +20,18 @@ namespace gossamer {
 // alpha (x_i - centre) at once, and trains on; the server adds that as it comes in. `method` is easgd or
 // eamsgd.
 
-// The work of a client of either method, which says what a step is. A client keeps x_i, then `more` floats of
-// the method's own, and where it exchanges on request alpha (x_i - centre) and what its last training came
-// to.
+// The work of a client of either method, which says what a step is. A client keeps x_i, then its velocity if
+// it has one, and where it exchanges on request alpha (x_i - centre) and what its last training came to.
 class ElasticTrainer : public LocalTrainer {
  public:
   Update train(std::span<const float> centre, const TrainTask& task) final;
   void go_on(const TrainTask& task) final;
 
  protected:
-  // `more`: lengths of the vectors, which start at 0.
   ElasticTrainer(const Options& options, std::unique_ptr<Model> model, const std::string& method,
-                 std::vector<std::size_t> more);
-  // One step of work_, whose weights are x_i.
-  virtual void step(TrainingState& state) = 0;
+                 bool has_velocity);
+  // One step of work_, whose weights are x_i. The velocity lies beside them, and may be empty.
+  virtual void step(Floats velocity) = 0;
 
   LocalWork work_;
 
@@ -44,8 +42,8 @@ class ElasticTrainer : public LocalTrainer {
   FloatBuffer& pull_of(TrainingState& state) const { return state.at(state.size() - 2); }
 
   const float alpha_;
-  const bool on_request_;
-  std::vector<std::size_t> more_;
+  const bool on_request_, has_velocity_;
+  std::vector<std::size_t> more_;  // lengths of the vectors behind x_i, which start at 0
 };
 
 }  // namespace gossamer

@@ -1,8 +1,6 @@
 // McMahan, Moore, Ramage, Hampson, Aguera y Arcas: "Communication-efficient learning of deep networks from
 // decentralized data", AISTATS 2017. A client starts from the global model, makes client.local_epochs passes
 // over its examples in batches of client.batch_size, and returns the difference, weighted by its examples.
-#include "client/device.h"
-#include "client/trainers/device_trainer.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "core/settings/kept_momentum.h"
@@ -15,29 +13,20 @@ class AveragingTrainer final : public LocalTrainer {
   AveragingTrainer(const Options& options, std::unique_ptr<Model> model) : work_(options, std::move(model)) {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    work_.begin_at(global, task);
+    const auto guard = work_.begin_at(global, task);
     work_.resume_optimizer();
     for (std::int64_t done = 0; task.goes_on(done, work_.steps()); ++done) work_.step();
     work_.keep_optimizer();
-    return difference_update(work_, global);
+    return work_.end_with_difference(global);
   }
 
  private:
   LocalWork work_;
 };
 
-bool makes_plain_steps(const Options& options, const Model& model) {
-  const bool has_masks =
-      options.schema().find("pruning.method") != nullptr && options.text("pruning.method") != "none";
-  return options.text("client.optimizer") == "sgd" && !has_masks && model.objective() == nullptr;
-}
-
 }  // namespace
 
 std::unique_ptr<LocalTrainer> make_averaging_trainer(const Options& options, std::unique_ptr<Model> model) {
-  const at::Device device = device_of(options);
-  if (!device.is_cpu() && makes_plain_steps(options, *model))
-    return make_device_trainer(options, std::move(model), device);
   return std::make_unique<AveragingTrainer>(options, std::move(model));
 }
 

@@ -30,9 +30,11 @@ class FedDynTrainer final : public LocalTrainer {
     // The linear and the proximal term together equal one proximal term around this anchor.
     for (std::size_t i = 0; i < trained; ++i) anchor_[i] = global[i] + own[i];
 
-    work_.begin_at(global, task);
-    for (std::int64_t left = work_.steps(); left > 0; --left) work_.step(alpha_, anchor_);
-    Update update = difference_update(work_, global);
+    const auto guard = work_.begin_at(global, task);
+    const ConstFloats anchor = work_.workspace().place(anchor_);
+    for (std::int64_t left = work_.steps(); left > 0; --left) work_.step(alpha_, anchor);
+    work_.end();
+    Update update = work_.end_with_difference(global);
 
     const std::span<float> change = std::span(update.values).last(trained);
     for (std::size_t i = 0; i < trained; ++i) {

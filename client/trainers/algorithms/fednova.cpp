@@ -21,10 +21,10 @@ class FedNovaTrainer final : public LocalTrainer {
         reports_steps_(options.text("algorithm.fednova.effective_steps") == "mean") {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    work_.begin_at(global, task);
+    const auto guard = work_.begin_at(global, task);
     const std::int64_t steps = partial_.steps(work_, task);
     for (std::int64_t left = steps; left > 0; --left) work_.step();
-    Update update = difference_update(work_, global);
+    Update update = work_.end_with_difference(global);
     const StepReport report{steps > 0 ? coefficient_sum(steps) : 1};
     update.info.weight /= report.steps;
     if (reports_steps_) update.info.notes.set(report);

@@ -16,12 +16,13 @@ class ProximalTrainer final : public LocalTrainer {
         partial_(options) {}
 
   Update train(std::span<const float> global, const TrainTask& task) override {
-    work_.begin_at(global, task);
+    const auto guard = work_.begin_at(global, task);
     work_.resume_optimizer();
     const std::int64_t steps = partial_.steps(work_, task);
-    for (std::int64_t done = 0; task.goes_on(done, steps); ++done) work_.step(mu_, global);
+    const ConstFloats anchor = work_.workspace().place_weights(global);
+    for (std::int64_t done = 0; task.goes_on(done, steps); ++done) work_.step(mu_, anchor);
     work_.keep_optimizer();
-    return difference_update(work_, global);
+    return work_.end_with_difference(global);
   }
 
  private:

@@ -28,16 +28,18 @@ class ScaffoldTrainer final : public LocalTrainer {
     const std::span<float> own = state[0];
     subtract(common, own, correction_);
 
-    work_.begin_at(global, task);
+    const auto guard = work_.begin_at(global, task);
+    const ConstFloats correction = work_.workspace().place(correction_);
     const std::int64_t steps = work_.steps();
     const float lr = work_.rate();
     for (std::int64_t left = steps; left > 0; --left) {
-      work_.gradient_step([&](std::span<float> w, std::span<const float> gradient, std::size_t offset) {
+      work_.gradient_step([&](Floats w, ConstFloats gradient, std::size_t offset) {
         add_scaled(w, -lr, gradient);
-        add_scaled(w, -lr, std::span<const float>(correction_).subspan(offset, w.size()));
+        add_scaled(w, -lr, correction.subspan(offset, w.size()));
       });
     }
-    Update update = difference_update(work_, global);
+    work_.end();
+    Update update = work_.end_with_difference(global);
     if (steps == 0) return update;
 
     // A client's new variate is the mean gradient of its steps: own - common - update / (steps * lr).

@@ -25,7 +25,7 @@ class SyncSgdTrainer final : public LocalTrainer {
 
   Update train(std::span<const float> global, const TrainTask& task) override {
     if (task.exchange == nullptr) throw std::logic_error("sync_sgd needs the peers' exchange");
-    work_.begin_at(global, task);
+    const auto guard = work_.begin_at(global, task);
     TrainingState none;
     TrainingState& state = task.state == nullptr ? none : *task.state;
     task.exchange->begin_round(task.client, task.round, state);
@@ -41,12 +41,13 @@ class SyncSgdTrainer final : public LocalTrainer {
         : steps_ > 0      ? work_.batch_sizes(steps_)
                           : batches_of_epochs(*task.exchange);
     std::vector<float> examples = own;
-    check_equal_weights(*task.exchange, examples);
+    check_equal_weights(*task.exchange, global, examples);
     work_.common_steps(*task.exchange, examples, own);
     work_.keep_optimizer();
+    work_.end();
     task.exchange->end_round(state);
     average_statistics(*task.exchange, plan.are_needed() ? plan.relative_size(size) : 1);
-    return difference_update(work_, global);
+    return work_.end_with_difference(global);
   }
 
  private:
@@ -79,9 +80,10 @@ class SyncSgdTrainer final : public LocalTrainer {
 
   // Sums them over the peers, and beside them a mark of the weights: where each peer makes the products of
   // all, they stay the same on machines of one kind only.
-  void check_equal_weights(GradientExchange& exchange, std::vector<float>& examples) {
+  static void check_equal_weights(GradientExchange& exchange, std::span<const float> weights,
+                                  std::vector<float>& examples) {
     const auto peers = static_cast<std::uint64_t>(exchange.world_size());
-    const auto mark = static_cast<float>(checksum_of(std::as_bytes(work_.weights())) % (kExact / peers));
+    const auto mark = static_cast<float>(checksum_of(std::as_bytes(weights)) % (kExact / peers));
     examples.push_back(mark);
     exchange.sum(examples);
     const float all = examples.back();
@@ -97,7 +99,7 @@ class SyncSgdTrainer final : public LocalTrainer {
     const std::vector<TensorSpec>& tensors = work_.model().layout()->tensors();
     const auto first = std::ranges::find(tensors, TensorRole::buffer, &TensorSpec::role);
     if (first == tensors.end()) return;
-    const std::span<float> statistics = work_.weights().subspan(first->offset);
+    const std::span<float> statistics = work_.model().values().subspan(first->offset);
     scale(statistics, static_cast<float>(weight));
     exchange.sum(statistics);
     const auto peers = static_cast<float>(exchange.world_size());

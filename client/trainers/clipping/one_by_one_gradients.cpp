@@ -43,7 +43,7 @@ class OneByOneGradients final : public ClippedGradients {
     std::ranges::fill(norms, 0.0);
     for (std::size_t i = 0; i < model_.parameters().size(); ++i) {
       double square = 0;
-      row_squares(gradients_->of(i), {&square, 1});
+      row_squares(gradients_->of(i).host(), {&square, 1});
       norms[bound_of(tensors[i].offset, bounds.size())] += square;
     }
     factors_.resize(bounds.size());
@@ -53,7 +53,7 @@ class OneByOneGradients final : public ClippedGradients {
     if (!bad_.empty()) return {0, 1};
     for (std::size_t i = 0; i < model_.parameters().size(); ++i) {
       const std::span<const float> gradient =
-          gradients_->of(i);  // empty where the loss does not depend on it
+          gradients_->of(i).host();  // empty where the loss does not depend on it
       add_scaled(sum.subspan(tensors[i].offset, gradient.size()),
                  factors_[bound_of(tensors[i].offset, bounds.size())], gradient);
     }
@@ -64,7 +64,7 @@ class OneByOneGradients final : public ClippedGradients {
   // their noise too.
   std::optional<float> loss_of(const at::Tensor& features, const at::Tensor& labels) {
     try {
-      return gradients_->compute(features, labels, 1, false);
+      return static_cast<float>(gradients_->compute(features, labels, 1, false).read());
     } catch (const Error&) {
       throw;
     } catch (const std::exception& error) {

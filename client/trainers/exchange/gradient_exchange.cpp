@@ -105,9 +105,13 @@ std::span<float> GradientExchange::part(std::size_t offset, std::size_t count) {
   return sum_of(open_part_);
 }
 
+bool GradientExchange::wants_factors(const TensorSpec& weight) const {
+  return allows_factors_ && settings_.factors.way_of(weight) != DenseWay::gradient;
+}
+
 std::span<float> GradientExchange::factors(const TensorSpec& weight) {
+  if (!wants_factors(weight)) return {};
   const FactorRule& rule = settings_.factors;
-  if (!allows_factors_ || rule.way_of(weight) == DenseWay::gradient) return {};
   if (rule.peers != static_cast<std::size_t>(world_size()))
     throw std::logic_error("GradientExchange: factors of another number of peers");
   come_next(weight.offset, weight.size);
@@ -195,7 +199,7 @@ void GradientExchange::make_rows(const TensorSpec& weight) {
     const std::size_t end = std::min(all, row + share * peers);
     const std::size_t begin = std::min(end, row + self * share);
     if (begin < end)
-      step_.multiply({weight, begin, std::min(share, end - begin), factors_.at(weight.offset)});
+      step_.multiply({weight, begin, std::min(share, end - begin), factors_.at(weight.offset), true});
     const auto at = [&](std::size_t any) { return weight.offset + std::min(any, end) * columns; };
     rows_of_others_.insert({{at(row), at(begin)}, {at(begin + share), at(end)}});
     const Bucket bucket{Bucket::Kind::rows, weight.offset + row * columns, (end - row) * columns, 0, nullptr};
@@ -252,6 +256,8 @@ void GradientExchange::use(const Bucket& bucket) {
   if (bucket.kind == Bucket::Kind::factors && settings_.factors.way_of(*bucket.weight) == DenseWay::factors)
     step_.multiply(
         {*bucket.weight, 0, static_cast<std::size_t>(bucket.weight->shape[0]), factors_.at(bucket.offset)});
+  if (bucket.kind == Bucket::Kind::rows && step_.take_rows)
+    step_.take_rows(bucket.offset, parameters_.subspan(bucket.offset, bucket.count));
 }
 
 void GradientExchange::use_mean(const Bucket& bucket) {

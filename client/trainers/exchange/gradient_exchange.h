@@ -60,6 +60,7 @@ class GradientExchange final : public GradientFlow {
     const TensorSpec& weight;
     std::size_t row, rows;
     std::span<const float> factors;
+    bool is_gathered = false;  // the other peers get these rows from the parameters of open()
   };
   // What is done with the sums: `begin` before the first bucket of a step, after the last one of the step
   // before; `apply` for each summed bucket once, in the order of their sums, unless no peer had a gradient
@@ -72,6 +73,8 @@ class GradientExchange final : public GradientFlow {
     // compress it. Their sums are then added to the parameters, in place of `apply`.
     std::function<void(std::size_t offset, std::span<float> gradient)> to_step{};
     std::span<float> velocity{};  // what to_step keeps, for factor masking
+    // Is told of gathered rows, once they are among the parameters of open(). May be empty.
+    std::function<void(std::size_t offset, std::span<const float> rows)> take_rows{};
   };
   // Called again and again while peers are waited for, with how often in a row nothing has moved. May throw,
   // which ends the exchange.
@@ -99,6 +102,8 @@ class GradientExchange final : public GradientFlow {
   std::size_t longest_part() const noexcept override { return settings_.bucket_floats; }
   std::span<float> part(std::size_t offset, std::size_t count) override;
   std::span<float> factors(const TensorSpec& weight) override;
+  bool wants_factors(const TensorSpec& weight) const override;
+  void poll() override { progress(); }
   void leave() override { give_part(true); }
   void leave_without_gradient() override { give_part(false); }
   bool overlaps() const noexcept override;

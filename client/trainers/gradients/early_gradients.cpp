@@ -57,13 +57,22 @@ class AccumulationHooks {
 
 }  // namespace
 
-void EarlyGradients::backward(const at::Tensor& loss, GradientFlow& flow) {
+void EarlyGradients::backward(const at::Tensor& loss, GradientFlow& flow, const Send& send) {
   const std::vector<at::Tensor>& parameters = model_.parameters();
-  AccumulationHooks hooks(parameters);
   std::size_t left = parameters.size();
+  const auto send_next = [&](bool is_early) {
+    --left;
+    send(left, take_gradient(parameters[left]), is_early);
+  };
+  if (!flow.overlaps()) {
+    loss.backward();
+    while (left > 0) send_next(false);
+    return;
+  }
+  AccumulationHooks hooks(parameters);
   if (accumulates_once_.value_or(false)) {
     hooks.after_each = [&] {
-      while (left > 0 && !hooks.is_awaited(left - 1)) send_gradient(--left, flow);
+      while (left > 0 && !hooks.is_awaited(left - 1)) send_next(true);
     };
     flow.overlap([&] { loss.backward(); });
   } else {
@@ -78,17 +87,7 @@ void EarlyGradients::backward(const at::Tensor& loss, GradientFlow& flow) {
                      "first step too");
     if (hooks.count(i) != 1) accumulates_once_ = false;
   }
-  while (left > 0) send_gradient(--left, flow);
-}
-
-void EarlyGradients::send_gradient(std::size_t parameter, GradientFlow& flow) {
-  const TensorSpec& spec = model_.layout()->tensors()[parameter];
-  const at::Tensor gradient = std::exchange(dense_gradient(model_.parameters()[parameter]), {});
-  if (gradient.defined()) {
-    flow.copy_in(spec, {gradient.contiguous().data_ptr<float>(), spec.size});
-  } else {
-    flow.skip(spec);
-  }
+  while (left > 0) send_next(false);
 }
 
 }  // namespace gossamer

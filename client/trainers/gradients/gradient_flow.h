@@ -47,11 +47,15 @@ class GradientFlow {
     static_cast<void>(weight);
     return {};
   }
+  // Whether factors() would return room for this weight.
+  virtual bool wants_factors(const TensorSpec& /*weight*/) const { return false; }
   // The last part(), or the last factors(), have been written, and this pass does not read their parameters
   // any more: they may change.
   virtual void leave() = 0;
   // In place of leave(), for a part of zeros that stand for no gradient at all.
   virtual void leave_without_gradient() { leave(); }
+  // Lets the parts that have left travel on, while the next is waited for.
+  virtual void poll() {}
   // Whether overlap() is worth its cost.
   virtual bool overlaps() const noexcept { return false; }
   // Requires overlaps(). Runs a backward pass that gives parts early, and may read any parameter until its

@@ -17,7 +17,7 @@ class StackGradients final : public Gradients {
  public:
   explicit StackGradients(Model& model) : model_(model), pass_(model), dense_(pass_.dense()) {}
 
-  float compute(const at::Tensor& features, const at::Tensor& labels, float share, bool add) override {
+  LossValue compute(const at::Tensor& features, const at::Tensor& labels, float share, bool add) override {
     const at::NoGradGuard no_grad;
     if (gradients_.empty()) {
       for (const at::Tensor& parameter : model_.parameters()) gradients_.push_back(at::empty_like(parameter));
@@ -42,8 +42,8 @@ class StackGradients final : public Gradients {
     return loss;
   }
 
-  float compute_through(const at::Tensor& features, const at::Tensor& labels, float share,
-                        GradientFlow& flow) override {
+  LossValue compute_through(const at::Tensor& features, const at::Tensor& labels, float share,
+                            GradientFlow& flow) override {
     const at::NoGradGuard no_grad;
     const float loss = pass_.forward(features, labels, share, &flow);
     const auto use_dense = [&](std::size_t layer) {
@@ -70,7 +70,8 @@ class StackGradients final : public Gradients {
     pass_.learn_from(std::move(probabilities), weight);
   }
 
-  std::span<float> of(std::size_t i) override { return floats(gradients_[i]); }
+  Floats of(std::size_t i) override { return floats(gradients_[i]); }
+  void give(GradientFlow& flow) override { give_whole(*this, model_, flow); }
 
   std::optional<float> descend(const at::Tensor& features, const at::Tensor& labels,
                                PlainDescent step) override {

@@ -18,6 +18,9 @@ class Objective {
 
   // Prepares for a client's training. Loads the teacher on first use, so that a server never holds it.
   void begin(const FederatedData& data, ClientId client);
+  void free_gpu() noexcept {
+    if (teacher_) teacher_->free_gpu();
+  }
   // Replace Model::forward() and Model::loss() in training.
   at::Tensor forward(Model& model, const at::Tensor& features) const;
   at::Tensor loss(Model& model, const at::Tensor& features, const at::Tensor& logits,

@@ -10,9 +10,10 @@
 #include "core/error.h"
 #include "core/run_folder.h"
 #include "core/text/text.h"
+#include "gpu/libtorch/torch_gpu.h"
+#include "gpu/libtorch/turn.h"
 #include "models/files/described_model.h"
 #include "models/losses.h"
-#include "models/on_device.h"
 #include "models/torchscript/module_checksum.h"
 
 namespace gossamer {
@@ -99,9 +100,14 @@ at::Tensor Teacher::logits(const at::Tensor& features) {
   const at::NoGradGuard no_grad;
   model_->set_randomness(Rng(0, Purpose::dropout));  // reseeded, so a batch does not affect the next
   const at::Device device = features.device();
-  const at::Tensor own =
-      factor_.defined() ? at::addcmul(shift_.to(device), features, factor_.to(device)) : features;
-  return class_logits(forward_on_device(device, *model_, own), shape_.classes);
+  const GpuTurn exact(device);
+  if (!device.is_cpu() && !on_gpu_) on_gpu_.emplace(model_->tensors(), *model_->layout(), device);
+  if (factor_.defined() && factor_.device() != device) {
+    factor_ = upload(factor_, device);
+    shift_ = upload(shift_, device);
+  }
+  const at::Tensor own = factor_.defined() ? at::addcmul(shift_, features, factor_) : features;
+  return class_logits(model_->forward(own), shape_.classes);
 }
 
 std::string Teacher::checksum() const {

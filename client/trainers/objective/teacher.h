@@ -7,6 +7,7 @@
 #include <string>
 
 #include "core/options.h"
+#include "gpu/libtorch/gpu_model.h"
 #include "models/files/model_description.h"
 #include "models/model.h"
 
@@ -20,8 +21,10 @@ class Teacher {
 
   // Declares how the following batches are prepared, which may differ from the teacher's own preparation.
   void set_batch_preparation(const Preparation& preparation);
-  // Returns the teacher's logits, [labels, classes].
+  // Returns the teacher's logits, [labels, classes]. Features on a GPU bring the teacher there, until
+  // free_gpu().
   at::Tensor logits(const at::Tensor& features);
+  void free_gpu() noexcept { on_gpu_.reset(); }
 
   // Returns a checksum of the teacher's weights, code and feature scale.
   std::string checksum() const;
@@ -33,6 +36,7 @@ class Teacher {
   std::optional<ModelDescription> description_;
   std::string module_file_;  // empty for a built-in model
   std::unique_ptr<Model> model_;
+  std::optional<GpuModel> on_gpu_;
   at::Tensor factor_, shift_;  // map the student's features to the teacher's; undefined if equal
 };
 

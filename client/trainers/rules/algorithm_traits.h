@@ -22,7 +22,6 @@ struct AlgorithmTraits {
   bool reports_on_tau = false;        // updates carry a TauReport (sync.local_steps = adaptive)
   // Peers exchange gradients in every step (TrainTask::exchange), so that all their updates are equal.
   bool exchanges_gradients = false;
-  bool trains_on_device = false;    // its trainers honour run.device
   bool keeps_partial_work = false;  // a straggler's partial epochs count as its update
   bool adds_up = false;             // the server adds asynchronous updates as they are, as steps
 };

@@ -38,9 +38,8 @@ std::vector<OptionSpec> diloco_options() {
               .in(Mode::data_parallel)};
 }
 
-// Appends the user-registered training loops to the built-in algorithms, which all train on run.device.
+// Appends the user-registered training loops to the built-in algorithms.
 std::vector<AlgorithmRules> with_registered_loops(std::vector<AlgorithmRules> table) {
-  for (AlgorithmRules& rules : table) rules.traits.trains_on_device = true;
   for (const AddedMethod& loop : added_methods("algorithm.name"))
     table.push_back(
         {.info = loop.info, .traits = {.client_state = loop.keeps_state}, .plain_training = true});

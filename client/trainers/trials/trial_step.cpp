@@ -1,16 +1,20 @@
 #include "client/trainers/trials/trial_step.h"
 
+#include <c10/util/ScopeExit.h>
 #include <torch/types.h>
 
 #include <algorithm>
 #include <utility>
 #include <vector>
 
-#include "client/device.h"
 #include "client/trainers/batches/client_batches.h"
 #include "core/error.h"
+#include "gpu/libtorch/autocast.h"
+#include "gpu/libtorch/device.h"
+#include "gpu/libtorch/gpu_model.h"
+#include "gpu/libtorch/torch_gpu.h"
+#include "gpu/libtorch/turn.h"
 #include "models/machine_fault.h"
-#include "models/on_device.h"
 #include "models/torch_reason.h"
 
 namespace gossamer {
@@ -54,6 +58,31 @@ void TrialStep::try_batch_size(std::int64_t examples) const {
                       (precision_ == Precision::bfloat16 ? "run.precision = tf32" : "run.device = cpu"));
 }
 
+void TrialStep::pass(const at::Tensor& features, const at::Tensor& labels, Precision precision) const {
+  model_.set_training(true);
+  const at::Tensor loss = [&] {
+    const Autocast autocast(precision);
+    return model_.loss(model_.forward(features), labels);
+  }();
+  loss.backward();
+  static_cast<void>(loss.item<float>());  // waits for a GPU
+}
+
+void TrialStep::pass_on_cpu(const at::Tensor& features, const at::Tensor& labels) const {
+  FloatBuffer copy(model_.values().begin(), model_.values().end());
+  const auto restore = c10::make_scope_exit([this] { model_.return_to_values(); });
+  model_.view_into(copy);
+  pass(features, labels, Precision::float32);
+}
+
+void TrialStep::pass_on_gpu(const at::Tensor& features, const at::Tensor& labels) const {
+  const GpuTurn turn(device_, precision_);
+  const GpuModel on_gpu(model_.tensors(), *model_.layout(), device_);
+  // Stands for the gradient, the optimizer and the algorithm's terms, whose size does not depend on the data.
+  const FloatVector others({floats_below_peak(device_), gpu_of(device_)});
+  pass(features.to(device_), labels.to(device_), precision_);
+}
+
 std::string TrialStep::failure_on_device(at::Device device, std::int64_t examples) const {
   std::string reason;
   try {
@@ -64,12 +93,7 @@ std::string TrialStep::failure_on_device(at::Device device, std::int64_t example
       features = at::zeros(extents, shape_.kind == FeatureKind::tokens ? at::kLong : at::kFloat);
     }
     const at::Tensor labels = at::zeros({examples * shape_.labels}, at::kLong);
-    const OnDevice there(model_, device, precision_);
-    model_.set_training(true);
-    const at::Tensor loss = loss_in(device.is_cpu() ? Precision::float32 : precision_, model_,
-                                    features.to(device), labels.to(device));
-    loss.backward();
-    static_cast<void>(loss.item<float>());  // waits for the device
+    device.is_cpu() ? pass_on_cpu(features, labels) : pass_on_gpu(features, labels);
   } catch (const std::exception& error) {
     if (machine_fault_line(error)) throw;
     reason = torch_reason(error);

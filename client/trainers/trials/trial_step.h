@@ -7,8 +7,8 @@
 
 #include "core/options.h"
 #include "datasets/dataset.h"
+#include "gpu/precision.h"
 #include "models/model.h"
-#include "models/precision.h"
 
 namespace gossamer {
 
@@ -27,6 +27,9 @@ class TrialStep {
  private:
   bool runs_on_cpu() const;
   void try_batch_size(std::int64_t examples) const;
+  void pass(const at::Tensor& features, const at::Tensor& labels, Precision precision) const;
+  void pass_on_cpu(const at::Tensor& features, const at::Tensor& labels) const;
+  void pass_on_gpu(const at::Tensor& features, const at::Tensor& labels) const;
   // Runs the pass, and returns why it failed; empty if it succeeds.
   std::string failure_on_device(at::Device device, std::int64_t examples) const;
 

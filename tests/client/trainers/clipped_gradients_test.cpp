@@ -122,10 +122,10 @@ TEST_P(ClippedModel, WithoutABoundIsTheSumOfPlainGradients) {
   const testing::Batch all = batch(13);
   const auto gradients = make_autograd_gradients(*model_);
   model_->set_randomness(Rng(1, Purpose::test));
-  const float loss = gradients->compute(all.features, all.labels, 13, false);
+  const double loss = gradients->compute(all.features, all.labels, 13, false).read();
   std::vector<float> expected;
   for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
-    const auto part = gradients->of(i);
+    const auto part = gradients->of(i).host();
     expected.insert(expected.end(), part.begin(), part.end());
   }
   model_->set_randomness(Rng(1, Purpose::test));
@@ -334,7 +334,7 @@ TEST(ClippedBlackBox, GoesOneByOne) {
   const Sum sum = clipped_sum(*gradients, model, batch, {kNoBound});
   const auto plain = make_autograd_gradients(model);
   plain->compute(batch.features, batch.labels, 11, false);
-  EXPECT_LE(distance_of(sum.values, plain->of(0)), 2e-6 * norm_of(plain->of(0)));
+  EXPECT_LE(distance_of(sum.values, plain->of(0).host()), 2e-6 * norm_of(plain->of(0).host()));
   EXPECT_LE(norm_of(clipped_sum(*gradients, model, batch, {0.1}).values), 1.1 * (1 + 1e-6));
 }
 

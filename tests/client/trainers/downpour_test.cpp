@@ -39,7 +39,7 @@ TEST(Downpour, OneWorkerWithOneStepIsSequentialSgd) {
     const Minibatches::Part& batch = batches.next();
     gradients->compute(batch.features, batch.labels, 1, false);
     for (std::size_t tensor = 0; tensor < model->parameters().size(); ++tensor) {
-      const std::span<const float> gradient = gradients->of(tensor);
+      const std::span<const float> gradient = gradients->of(tensor).host();
       const std::size_t offset = model->layout()->tensors()[tensor].offset;
       for (std::size_t i = 0; i < gradient.size(); ++i) model->values()[offset + i] += -kRate * gradient[i];
     }

@@ -175,10 +175,10 @@ TEST_F(DpSgd, WithoutNoiseAndBoundIsSgd) {
     labels = labels.defined() ? at::cat({labels, part->labels}) : part->labels.clone();
   }
   const auto plain = make_gradients(*model_);
-  const float loss = plain->compute(features, labels, 1, false);
+  const double loss = plain->compute(features, labels, 1, false).read();
   std::vector<float> gradient;
   for (std::size_t i = 0; i < model_->parameters().size(); ++i) {
-    const auto part = plain->of(i);
+    const auto part = plain->of(i).host();
     gradient.insert(gradient.end(), part.begin(), part.end());
   }
   const std::vector<float> before = weights();

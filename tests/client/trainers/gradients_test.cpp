@@ -64,8 +64,8 @@ TEST_P(PlainStacks, HaveAutogradsGradients) {
   for (const auto& [size, share, add] :
        {std::tuple{12, 1.0F, false}, {5, 1.0F, false}, {30, 0.6F, false}, {20, 0.4F, true}}) {
     const GradientBatch batch = batch_of(size, ++seed);
-    const float expected = autograd->compute(batch.features, batch.labels, share, add);
-    EXPECT_NEAR(stack->compute(batch.features, batch.labels, share, add), expected, 1e-5);
+    const double expected = autograd->compute(batch.features, batch.labels, share, add).read();
+    EXPECT_NEAR(stack->compute(batch.features, batch.labels, share, add).read(), expected, 1e-5);
     expect_same_gradient(gradient_of(*stack, *model), gradient_of(*autograd, *model));
   }
 }
@@ -74,12 +74,12 @@ TEST_P(PlainStacks, LearnFromOthersAsAutogradDoes) {
   const auto model = model_of(GetParam());
   const auto stack = make_stack_gradients(*model), autograd = make_autograd_gradients(*model);
   const GradientBatch batch = batch_of(12, 1);
-  const float loss = stack->compute(batch.features, batch.labels, 0.6F, false);
+  const double loss = stack->compute(batch.features, batch.labels, 0.6F, false).read();
   const std::vector<float> alone = gradient_of(*stack, *model);
   const at::Tensor others = at::softmax(model->forward(batch.features).detach() + at::eye(12, 10), 1);
   for (Gradients* gradients : {stack.get(), autograd.get()}) {
     gradients->learn_from(others, 2);
-    EXPECT_NEAR(gradients->compute(batch.features, batch.labels, 0.6F, false), loss, 1e-5);
+    EXPECT_NEAR(gradients->compute(batch.features, batch.labels, 0.6F, false).read(), loss, 1e-5);
   }
   const std::vector<float> taught = gradient_of(*stack, *model);
   EXPECT_NE(taught, alone);
@@ -141,7 +141,7 @@ TEST_P(PlainStacks, DescendByTheGradient) {
   const auto stack = make_stack_gradients(*model);
   const std::vector<float> before(model->values().begin(), model->values().end());
   const GradientBatch batch = batch_of(10, 7);
-  const float loss = stack->compute(batch.features, batch.labels, 1, false);
+  const double loss = stack->compute(batch.features, batch.labels, 1, false).read();
   const std::vector<float> gradient = gradient_of(*stack, *model);
   std::vector<float> expected;
   for (std::size_t i = 0; i < before.size(); ++i) expected.push_back(0.9F * before[i] - 0.5F * gradient[i]);
@@ -169,7 +169,8 @@ TEST(PlainStack, ShowsADivergedModel) {
   const auto model = model_of("mlp");
   std::ranges::fill(model->values(), std::numeric_limits<float>::quiet_NaN());
   const GradientBatch batch = batch_of(4, 9);
-  EXPECT_TRUE(std::isnan(make_stack_gradients(*model)->compute(batch.features, batch.labels, 1, false)));
+  EXPECT_TRUE(
+      std::isnan(make_stack_gradients(*model)->compute(batch.features, batch.labels, 1, false).read()));
 }
 
 TEST(LabelSmoothing, IsTorchsInTrainingAndNoneInEvaluation) {
@@ -198,10 +199,10 @@ TEST(LabelSmoothing, IsTheSameWithoutAutograd) {
     const at::Tensor features = at::empty({12, 1, 28, 28}), labels = at::empty({12}, at::kLong);
     examples->gather(indices, features.data_ptr<float>(), labels.data_ptr<std::int64_t>());
     const auto stack = make_stack_gradients(*model), autograd = make_autograd_gradients(*model);
-    EXPECT_NEAR(stack->compute(features, labels, 1, false), autograd->compute(features, labels, 1, false),
-                1e-5);
+    EXPECT_NEAR(stack->compute(features, labels, 1, false).read(),
+                autograd->compute(features, labels, 1, false).read(), 1e-5);
     for (std::size_t i = 0; i < model->parameters().size(); ++i) {
-      const auto a = stack->of(i), b = autograd->of(i);
+      const auto a = stack->of(i).host(), b = autograd->of(i).host();
       for (std::size_t j = 0; j < a.size(); ++j) ASSERT_NEAR(a[j], b[j], 1e-6) << name << ' ' << i;
     }
   }

@@ -2,6 +2,7 @@
 #include "client/trainers/local_work.h"
 
 #include <gtest/gtest.h>
+#include <torch/cuda.h>
 
 #include <cmath>
 
@@ -109,6 +110,19 @@ TEST(OptimizerState, OutlivesARoundOnRequest) {
     EXPECT_TRUE(trainer_keeps_state(make_options(keeps)));
   }
   EXPECT_FALSE(trainer_keeps_state(make_options({{"client.optimizer_state", "keep"}})));
+}
+
+TEST(Gpu, IsRefusedInOneLineWhereThereIsNone) {
+  if (torch::cuda::is_available()) GTEST_SKIP() << "there is one";
+  const Options options = make_options({{"run.device", "cuda"}, {"model.name", "logistic"}});
+  try {
+    static_cast<void>(
+        algorithms().make(options)->make_trainer(options, make_model(options, patterns(1, 1)->shape())));
+    FAIL() << "not refused";
+  } catch (const RunError& error) {
+    EXPECT_EQ(std::string(error.what()),
+              "run.device = cuda: this libtorch has no CUDA, or finds no GPU; use run.device = cpu");
+  }
 }
 
 TEST(LabelSmoothing, IsForCrossEntropy) {

@@ -190,7 +190,7 @@ TEST(PrivateWork, EveryClientMakesTheSteps) {
     TrainTask task;
     task.examples = examples;
     task.steps = asked;
-    work.begin(task);
+    const auto guard = work.begin_at(work.model().values(), task);
     EXPECT_LE(work.straggler_steps(), work.steps());
     EXPECT_GE(work.straggler_steps(), 1);
     EXPECT_THROW(static_cast<void>(work.look({})), std::logic_error);

@@ -2,7 +2,6 @@
 
 #include <torch/torch.h>
 
-#include "client/device.h"
 #include "compression/compressor.h"
 #include "datasets/preparation/normalised.h"
 #include "engine/defaults/defaults.h"

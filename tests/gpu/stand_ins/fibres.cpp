@@ -133,7 +133,7 @@ Record& record() {
   return all;
 }
 
-void refuse_kernels() { gpu().refuses_kernels = true; }
+void refuse_kernels(bool refuses) { gpu().refuses_kernels = refuses; }
 
 void remove_barrier(int line) { gpu().removed_barrier = line; }
 
@@ -147,19 +147,24 @@ void wait_for_block(int line) {
 void enqueue(const char* kernel, unsigned blocks, unsigned threads, cudaStream_t stream,
              std::function<void()> body) {
   require(threads <= kMostThreads && threads % kLanes == 0, "a block has an invalid number of threads");
-  require(stream->device == current_device, "a launch into the stream of another device");
+  require(stream == nullptr || stream->device == current_device,
+          "a launch into the stream of another device");
   if (gpu().refuses_kernels) {
     last_error = cudaErrorNoKernelImageForDevice;
     return;
   }
-  stream->work.emplace_back([=, body = std::move(body)] {
+  auto work = [=, device = current_device, body = std::move(body)] {
     record().launched.insert(kernel);
-    record().devices.insert(stream->device);
+    record().devices.insert(device);
     for (const unsigned block : gpu().block.shuffled(blocks)) {
       block_index.x = block;
       gpu().block.run(threads, body);
     }
-  });
+  };
+  if (stream != nullptr) return stream->work.push_back(std::move(work));
+  // The default stream is shared with the stand-in for libtorch, which works at once.
+  const std::scoped_lock lock(gpu().mutex);
+  work();
 }
 
 }  // namespace gossamer::fibres

@@ -36,8 +36,8 @@ struct Record {
 };
 Record& record();
 
-// From now on, launches fail as on a GPU for which nothing was compiled.
-void refuse_kernels();
+// Lets launches fail, as on a GPU for which nothing was compiled.
+void refuse_kernels(bool refuses);
 
 // From now on, this line's barrier does nothing.
 void remove_barrier(int line);

@@ -1,6 +1,7 @@
 // A stand-in for libtorch's CUDA device: two GPUs that compute on the CPU. Preload it, or link it.
 // Operators refuse tensors of different devices, new memory holds NaN, and the host crashes if it reads that
-// memory. There are no streams, and neither cuBLAS nor cuDNN.
+// memory. A queued download arrives only when an event after it is asked for the second time. There is
+// neither cuBLAS nor cuDNN.
 //
 //   STAND_IN_MIB      the memory of both GPUs together
 //   STAND_IN_BREAK    from this operator on, all fail
@@ -16,6 +17,7 @@
 #include <torch/version.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdlib>
@@ -40,10 +42,18 @@ std::uintptr_t far_offset() {
 }
 
 struct Counts {
-  std::atomic<std::int64_t> held_bytes, peak_bytes, operators, fetched_bytes, device_bits;
+  std::atomic<std::int64_t> held_bytes, peak_bytes, operators, fetched_bytes, sent_bytes, device_bits;
+  std::atomic<std::int64_t> early_downloads;  // during a backward pass
   std::atomic<std::int64_t> blocking_copies, tf32_products, bfloat16_products, strict_products;
 } counts;
 thread_local c10::DeviceIndex current_gpu = 0;
+thread_local bool is_autograds_thread = false;
+
+struct Event {
+  std::vector<std::pair<at::Tensor, at::Tensor>> downloads;  // each with what will arrive there
+  int queries = 0;
+};
+thread_local Event next_event;
 
 // Not at the exit, since the program ends without destructors.
 void report() {
@@ -51,7 +61,8 @@ void report() {
   if (file == nullptr) return;
   std::ofstream(file, std::ios::app) << getpid() << " devices=" << counts.device_bits
                                      << " operators=" << counts.operators << " peak=" << counts.peak_bytes
-                                     << " fetched=" << counts.fetched_bytes
+                                     << " fetched=" << counts.fetched_bytes << " sent=" << counts.sent_bytes
+                                     << " early=" << counts.early_downloads
                                      << " blocking=" << counts.blocking_copies
                                      << " tf32=" << counts.tf32_products
                                      << " bfloat16=" << counts.bfloat16_products
@@ -120,7 +131,22 @@ struct DeviceGuard final : c10::impl::DeviceGuardImplInterface {
   c10::Stream getDefaultStream(at::Device device) const override { return getStream(device); }
   c10::Stream exchangeStream(c10::Stream stream) const noexcept override { return stream; }
   c10::DeviceIndex deviceCount() const noexcept override { return kGpus; }
-  void record(void**, const c10::Stream&, c10::DeviceIndex, c10::EventFlag) const override {}
+  c10::Stream getStreamFromGlobalPool(at::Device device, bool) const override {
+    return c10::Stream(c10::Stream::UNSAFE, device, 1);
+  }
+  void record(void** event, const c10::Stream&, c10::DeviceIndex, c10::EventFlag) const override {
+    destroyEvent(*event, 0);
+    *event = std::make_unique<Event>(std::exchange(next_event, {})).release();
+  }
+  bool queryEvent(void* event) const override {
+    auto& [downloads, queries] = *static_cast<Event*>(event);
+    if (++queries < 2) return false;
+    for (const auto& [to, values] : std::exchange(downloads, {})) to.copy_(values);
+    return true;
+  }
+  void destroyEvent(void* event, c10::DeviceIndex) const noexcept override {
+    const std::unique_ptr<Event> owned(static_cast<Event*>(event));
+  }
   void block(void*, const c10::Stream&) const override {}
 };
 C10_REGISTER_GUARD_IMPL(CUDA, DeviceGuard);
@@ -176,7 +202,9 @@ class Call {
     for (std::size_t i = 0; i < arguments.size(); ++i) {
       if (arguments[i].name() == "generator") stack[first + i] = generator_of(current_gpu);
     }
+    const bool is_queued_download = is_queued_copy(stack) && given_[0].first.is_cpu();
     op_.callBoxed(&stack);
+    if (is_queued_download) hold_back(given_[0].first);
     for (std::size_t i = first; i < stack.size(); ++i)
       stack[i] = with_tensors_changed(stack[i], [&](const at::Tensor& tensor) { return give(tensor); });
   }
@@ -187,11 +215,25 @@ class Call {
     return given_.emplace_back(tensor, on_host(tensor)).second;
   }
 
+  bool is_queued_copy(const torch::jit::Stack& stack) const {
+    const auto is_pinned = [](const auto& given) {
+      return given.first.storage().allocator() == &pinned_memory;
+    };
+    return name_ == "aten::copy_" && stack.back().toBool() && std::ranges::any_of(given_, is_pinned);
+  }
+
+  static void hold_back(const at::Tensor& download) {
+    next_event.downloads.emplace_back(download, download.clone());
+    std::memset(download.data_ptr(), 0xFF, download.nbytes());
+    if (is_autograds_thread) ++counts.early_downloads;
+  }
+
   void count(const torch::jit::Stack& stack) const {
+    if (name_.ends_with("_backward")) is_autograds_thread = true;
     if (name_ == "aten::copy_") {
       const at::Tensor &to = given_[0].first, &from = given_[1].first;
-      const bool is_queued = stack.back().toBool() && from.storage().allocator() == &pinned_memory;
-      if (to.is_cpu() != from.is_cpu() && !is_queued) ++counts.blocking_copies;
+      if (to.is_cpu() != from.is_cpu() && !is_queued_copy(stack)) ++counts.blocking_copies;
+      if (from.is_cpu()) counts.sent_bytes += static_cast<std::int64_t>(from.nbytes());
     } else if (name_ == "aten::_local_scalar_dense" || name_ == "aten::equal" || name_ == "aten::nonzero") {
       ++counts.blocking_copies;
     } else if (name_ == "aten::_convolution") {

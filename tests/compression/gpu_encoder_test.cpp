@@ -1,6 +1,6 @@
 // Updates that lie on another device, with the processor's methods in the place of kernels: what is encoded
 // there, what is brought here, and that payloads and states are the same.
-#include "compression/device_encoder.h"
+#include "compression/gpu_encoder.h"
 
 #include <gtest/gtest.h>
 
@@ -10,28 +10,12 @@
 #include "compression/methods.h"
 #include "core/error.h"
 #include "tests/compression/messages.h"
+#include "tests/support/far_gpu.h"
 
 namespace gossamer {
 namespace {
 
-// Memory that says what of it was brought here.
-class FarFloats final : public DeviceFloats {
- public:
-  explicit FarFloats(FloatBuffer values) : values_(std::move(values)) {}
-  std::size_t size() const noexcept override { return values_.size(); }
-  const float* address() const noexcept override { return values_.data(); }
-  void read(std::size_t begin, std::span<float> out) const override {
-    std::ranges::copy(std::span(values_).subspan(begin, out.size()), out.begin());
-    read_ += out.size();
-  }
-  std::size_t floats_read() const { return read_; }
-
- private:
-  FloatBuffer values_;
-  mutable std::size_t read_ = 0;
-};
-
-class FarEncoder final : public DeviceEncoder {
+class FarEncoder final : public GpuEncoder {
  public:
   explicit FarEncoder(const Options& options) : options_(options) {}
   std::optional<std::size_t> encode(const float* values, std::size_t floats,
@@ -58,7 +42,7 @@ ParameterLayout layout_of_four() {
                           {"b.mean", {10}, 0, 0, TensorRole::buffer}});
 }
 
-class OnADevice : public ::testing::TestWithParam<Keys> {
+class OnAFarGpu : public ::testing::TestWithParam<Keys> {
  protected:
   const Options options_ = options_with(GetParam());
   const ParameterLayout layout_ = layout_of_four();
@@ -67,36 +51,38 @@ class OnADevice : public ::testing::TestWithParam<Keys> {
   FloatBuffer floats(std::uint64_t seed) const { return normal_floats(kBefore + layout_.size(), seed); }
 };
 
-TEST_P(OnADevice, PayloadsAndStatesAreThoseOfTheProcessor) {
+TEST_P(OnAFarGpu, PayloadsAndStatesAreThoseOfTheProcessor) {
   FloatBuffer here(compressor_->state_floats(), 0.0F), there = here;
   FarEncoder encoder(options_);
   for (std::uint64_t message = 1; message <= 4; ++message) {
-    const FarFloats values(floats(message));
-    const FloatBuffer own(values.address() + kBefore, values.address() + values.size());
+    FarGpu gpu;
+    const FloatBuffer all = floats(message), own(all.begin() + kBefore, all.end());
+    const FloatVector values = gpu.holding(all);
     const MessageContext context{static_cast<Round>(message), 0.5};
     Rng first(9, Purpose::compression, 0, message), second = first;
     const Compressed wanted = compressor_->compress(SharedFloats::of(own), here, context, first);
-    const Compressed got =
-        compressor_->compress(DevicePart{values, kBefore, layout_.size()}, encoder, there, context, second);
+    const Compressed got = compressor_->compress(values.floats().subspan(kBefore, layout_.size()), encoder,
+                                                 there, context, second);
     EXPECT_EQ(got.elements, wanted.elements);
     EXPECT_TRUE(std::ranges::equal(got.payload.bytes, wanted.payload.bytes));
     EXPECT_TRUE(std::ranges::equal(there, here));
-    EXPECT_EQ(values.floats_read(), 50U);  // what travels as it is: the bias and the statistic
+    EXPECT_EQ(gpu.floats_read, 50U);  // what travels as it is: the bias and the statistic
   }
   EXPECT_EQ(encoder.floats_encoded(), 4 * 5000U);
 }
 
-TEST_P(OnADevice, WhatIsNotFiniteIsRefusedByTheNameOfItsTensor) {
+TEST_P(OnAFarGpu, WhatIsNotFiniteIsRefusedByTheNameOfItsTensor) {
   FarEncoder encoder(options_);
   for (const auto& [at, name] : {std::pair{1999U, "a.weight"}, {2039U, "a.bias"}, {2040U, "b.weight"}}) {
     FloatBuffer values = floats(1);
     values[kBefore + at] = std::numeric_limits<float>::infinity();
-    const FarFloats far(std::move(values));
+    FarGpu gpu;
+    const FloatVector far = gpu.holding(values);
     FloatBuffer state(compressor_->state_floats(), 0.0F);
     Rng rng(9, Purpose::compression);
     try {
       static_cast<void>(
-          compressor_->compress(DevicePart{far, kBefore, layout_.size()}, encoder, state, {1}, rng));
+          compressor_->compress(far.floats().subspan(kBefore, layout_.size()), encoder, state, {1}, rng));
       ADD_FAILURE() << name;
     } catch (const RunError& error) {
       EXPECT_EQ(std::string(error.what()).rfind(std::string(name) + ':', 0), 0U) << error.what();
@@ -105,7 +91,7 @@ TEST_P(OnADevice, WhatIsNotFiniteIsRefusedByTheNameOfItsTensor) {
 }
 
 INSTANTIATE_TEST_SUITE_P(
-    Methods, OnADevice,
+    Methods, OnAFarGpu,
     ::testing::Values(Keys{{"compression.up", "fp16"}}, Keys{{"compression.up", "one_bit"}},
                       Keys{{"compression.up", "qsgd"}},
                       Keys{{"compression.up", "qsgd"}, {"compression.error_feedback", "on"}},
@@ -116,17 +102,18 @@ INSTANTIATE_TEST_SUITE_P(
       return test.param.at("compression.up") + (test.param.size() > 1 ? "_with_feedback" : "");
     });
 
-// A compressor that knows nothing of devices.
-TEST(OnADevice, WhatHasNoPiecesIsBroughtHere) {
+// A compressor that knows nothing of GPUs.
+TEST(OnAFarGpu, WhatHasNoPiecesIsBroughtHere) {
   const auto compressor = make_no_compressor(100);
-  const FarFloats values(normal_floats(120));
+  FarGpu gpu;
+  const FloatVector values = gpu.holding(normal_floats(120));
   FarEncoder encoder(options_with({{"compression.up", "fp16"}}));
   Rng rng(9, Purpose::compression);
-  const Compressed content = compressor->compress(DevicePart{values, 20, 100}, encoder, {}, {}, rng);
+  const Compressed content = compressor->compress(values.floats().subspan(20, 100), encoder, {}, {}, rng);
   FloatBuffer decoded(100);
   ASSERT_TRUE(compressor->decompress(content, decoded).ok());
-  EXPECT_TRUE(std::ranges::equal(decoded, std::span(values.address() + 20, 100)));
-  EXPECT_EQ(values.floats_read(), 100U);
+  EXPECT_TRUE(std::ranges::equal(decoded, std::span(values.floats().data() + 20, 100)));
+  EXPECT_EQ(gpu.floats_read, 100U);
 }
 
 }  // namespace

@@ -1,8 +1,9 @@
+#include "gpu/choice.h"
+
 #include <cstdlib>
 #include <string>
 #include <string_view>
 
-#include "client/descriptions.h"
 #include "core/error.h"
 #include "core/text/parsing.h"
 

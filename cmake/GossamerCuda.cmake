@@ -1,32 +1,11 @@
-# CUDA: nvcc compiles the kernels, wherever it is found; a GPU and its driver are only looked for at run time. The
-# distribution has no package of a toolkit that is new enough, so nobody is told to install one unless they ask for it.
+# CUDA: nvcc compiles the kernels, wherever it is found; a GPU and its driver are only looked for at run time. CMake
+# downloads nothing: scripts/nvcc.sh does.
 set(GOSSAMER_HAVE_CUDA OFF)
 if(GOSSAMER_CUDA STREQUAL "OFF" OR (GOSSAMER_CUDA STREQUAL "AUTO" AND GOSSAMER_SANITIZE))
   return()
 endif()
 
-# CMake looks along PATH alone, where NVIDIA's packages do not put it.
-if(NOT CMAKE_CUDA_COMPILER AND NOT DEFINED ENV{CUDACXX})
-  find_program(GOSSAMER_NVCC nvcc HINTS ENV CUDA_HOME ENV CUDA_PATH PATHS /usr/local/cuda PATH_SUFFIXES bin)
-  if(GOSSAMER_NVCC)
-    set(ENV{CUDACXX} ${GOSSAMER_NVCC})
-  endif()
-elseif(CMAKE_CUDA_COMPILER)
-  set(ENV{CUDACXX} ${CMAKE_CUDA_COMPILER})
-endif()
-# nvcc refuses a compiler that is newer than itself, so the kernels may need an older one than the rest.
-function(gossamer_nvcc_takes result compiler)
-  execute_process(COMMAND $ENV{CUDACXX} -ccbin ${compiler} -E -x cu /dev/null RESULT_VARIABLE failed OUTPUT_QUIET ERROR_QUIET)
-  if(failed)
-    set(${result} FALSE PARENT_SCOPE)
-  endif()
-endfunction()
-if(DEFINED ENV{CUDACXX} AND NOT CMAKE_CUDA_HOST_COMPILER AND NOT DEFINED ENV{CUDAHOSTCXX})
-  find_program(host NAMES ${CMAKE_CXX_COMPILER} g++-15 g++-14 g++-13 g++-12 VALIDATOR gossamer_nvcc_takes NO_CACHE)
-  if(host)
-    set(ENV{CUDAHOSTCXX} ${host})
-  endif()
-endif()
+include(GossamerNvcc)
 include(CheckLanguage)
 check_language(CUDA)
 # Before the language is enabled: that ends the configuration if nvcc does not know an architecture.
@@ -37,7 +16,7 @@ if(CMAKE_CUDA_COMPILER)
     set(nvcc_release ${CMAKE_MATCH_1})
   endif()
   if(nvcc_release LESS 12)
-    message(STATUS "${CMAKE_CUDA_COMPILER} is older than CUDA 12: the CPU will compress")
+    message(STATUS "${CMAKE_CUDA_COMPILER} is older than CUDA 12: there will be no kernels")
   endif()
 endif()
 if(nvcc_release GREATER_EQUAL 12)

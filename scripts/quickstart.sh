@@ -15,7 +15,7 @@ refuse() {
   echo "$1" >&2
   exit 2
 }
-options=() source=() own=()
+options=() source=() own=() gpu_python=
 while (($#)); do
   if [[ $1 == --conda ]]; then
     source=(--conda)
@@ -33,7 +33,7 @@ while (($#)); do
       refuse "quickstart.sh: --torch $1: expected a Python that has PyTorch, as after: python3 -m pip install torch"
     options+=("-DGOSSAMER_TORCH_PACKAGE=$torch")
     # A cluster's login node has no GPU.
-    [[ ! -e $torch/lib/libtorch_cuda.so ]] || options+=(-DGOSSAMER_CUDA=AUTO)
+    [[ ! -e $torch/lib/libtorch_cuda.so ]] || gpu_python=$(realpath --no-symlinks "$(command -v "$1")")
     export Torch_DIR=$torch/share/cmake/Torch  # so that no other libtorch is installed
     own+=(libtorch pytorch)
   else
@@ -43,6 +43,7 @@ while (($#)); do
 done
 cd "$(dirname "$0")/.."
 source scripts/conda.sh
+source scripts/nvcc.sh
 source experiments/resume.sh
 
 run=runs/quickstart
@@ -52,6 +53,11 @@ library=build/release/libgossamer_cli.so
 ((${#own[@]} == 0)) || leave_to_user "${own[@]}"
 scripts/install_deps.sh "${source[@]}"
 enter_environment "$conda_prefix"
+
+if [[ -n $gpu_python ]]; then
+  provide_nvcc "$gpu_python" || true
+  options+=(-DGOSSAMER_CUDA=AUTO)
+fi
 
 mkdir -p build/logs
 log=build/logs/quickstart.log

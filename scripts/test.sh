@@ -16,6 +16,7 @@ set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 exec </dev/null
 source scripts/conda.sh
+source scripts/nvcc.sh
 
 # Each has a function part_NAME or an entry in slow_tests.
 all_parts=(quick lint site asan tsan fuzz cuda current current-libtorch wheel pythons slow oracles network chaos kills
@@ -202,7 +203,7 @@ part_cuda() {
   begin stand-ins
   build release test_programs {kernels,trainer}_on_fibres_tests && run_tests release -R "${slow_tests[cuda]}"
   begin cuda
-  if [[ -z $(PATH=$PATH:/usr/local/cuda/bin command -v "${CUDACXX:-nvcc}") ]]; then
+  if ! provide_nvcc python3; then
     run_script sh -c 'echo "skipped: nvcc was not found"; exit 77'
     return
   fi

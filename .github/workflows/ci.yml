@@ -246,14 +246,9 @@ jobs:
           setsid dockerd --host "$DOCKER_HOST" >/var/log/dockerd.log 2>&1 &
           timeout 60 sh -c 'until docker info >/dev/null 2>&1; do sleep 1; done' || { cat /var/log/dockerd.log; exit 1; }
       - uses: ./.github/actions/toolchain
-      - name: Install nvcc
+      - name: Install pip, which fetches nvcc
         if: matrix.part == 'cuda'
-        run: |
-          apt-get install --yes --no-install-recommends python3-pip
-          pip install --target /opt/cuda 'cuda-toolkit[cccl,crt,cudart,nvcc,nvvm]==13.0.*'
-          ln -s /opt/cuda/nvidia/cu13 /usr/local/cuda
-          ln -s lib /usr/local/cuda/lib64
-          ln -s libcudart.so.13 /usr/local/cuda/lib/libcudart.so
+        run: apt-get install --yes --no-install-recommends python3-pip
       - uses: actions/cache/restore@v6
         with:
           path: ${{ env.GOSSAMER_DATA }}

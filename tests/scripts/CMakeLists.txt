@@ -1,6 +1,6 @@
 # The scripts, a Slurm job's command, the checker of the documents, messages about missing packages, and where threads
 # are started. Containers: scripts/test.sh --all.
-foreach(script check_docs conda configure_errors entrypoint fleet gpu_test install_deps jobs lint no_threads sbatch summary)
+foreach(script check_docs conda configure_errors entrypoint fleet gpu_test install_deps jobs lint no_threads nvcc sbatch summary)
   add_test(NAME scripts.${script} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}_test.sh ${PROJECT_SOURCE_DIR})
   set_tests_properties(scripts.${script} PROPERTIES LABELS unit TIMEOUT 300 SKIP_RETURN_CODE 77)
 endforeach()

@@ -7,7 +7,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 mkdir scripts bin experiments
-cp "$1"/scripts/{conda,install_deps,quickstart}.sh scripts
+cp "$1"/scripts/{conda,install_deps,nvcc,quickstart}.sh scripts
 cp "$1/experiments/resume.sh" experiments
 sed 's/$/\r/' "$1/environment.yml" >environment.yml
 for tool in bash cat dirname env grep mkdir mktemp mv realpath rm sed sort tail tr; do ln -s "$(command -v $tool)" bin; done

@@ -1,14 +1,18 @@
 #!/usr/bin/env bash
-# scripts/gpu_test.sh on a machine whose GPU, compilers and programs are make-believe: its order of steps, its report, and
-# its exit codes without a GPU, with a failed test, with a skipped one and without PyTorch.
+# scripts/gpu_test.sh in a pack whose GPU and programs are make-believe: its order of steps, its report, and its exit codes
+# without a GPU, with a failed test, with a skipped one and without PyTorch.
 #   gpu_test_test.sh SOURCE_DIR
 # shellcheck disable=SC2016  # Markdown, and text for other shells
 set -euo pipefail
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$work/tree/scripts" "$work/bin"
-cp "$1"/scripts/{gpu_test,jobs}.sh "$work/tree/scripts/"
-cd "$work/tree"
+mkdir -p "$work/clone/scripts" "$work/bin"
+pack=$work/clone/build/gpu_pack
+mkdir -p "$pack"/{scripts,libexec,data/mnist}
+cp "$1/scripts/gpu_test.sh" "$pack/scripts/"
+cp "$1/scripts/gpu_test.sh" "$work/clone/scripts/"
+echo abc123 >"$pack/commit"
+cd "$pack"
 
 fail() {
   echo "gpu_test_test.sh: $*" >&2
@@ -20,10 +24,11 @@ pretend() {
   chmod +x "$1"
 }
 export PATH=$work/bin:$PATH
-# expect CODE WORDS: how it ends, and what is in its report.
+# expect CODE WORDS [FLAG]: how it ends, and what is in its report.
 expect() {
   local status=0
-  scripts/gpu_test.sh "$work/report" >"$work/out" 2>&1 || status=$?
+  : >"$work/calls"
+  scripts/gpu_test.sh "${@:3}" "$work/report" >"$work/out" 2>&1 || status=$?
   ((status == $1)) || fail "it ended with $status instead of $1: $(<"$work/out")"
   grep -qF -- "$2" "$work/out" || fail "expected '$2' in: $(<"$work/out")"
 }
@@ -32,41 +37,44 @@ pretend "$work/bin/nvidia-smi" 'echo "NVIDIA-SMI has failed, because it could no
 expect 77 'no NVIDIA GPU was found'
 [[ ! -e $work/report ]] || fail "a report was written without a GPU"
 
-pretend "$work/bin/nvidia-smi" 'echo "NVIDIA Pretend, 9.0, 580.1"; echo "NVIDIA Other, 7.5, 580.1"'
-pretend "$work/bin/cmake" "echo cmake \"\$@\" >>$work/calls"
-pretend "$work/bin/compute-sanitizer" "echo compute-sanitizer \"\$2\" >>$work/calls"
-pretend "$work/bin/python3" "[ \$1 != -B ] || exec echo \"| rates of \$2 |\"
-  case \$# in 3) printf /opt/pretend/torch >\"\$3\" ;; 4) echo python3 \"\$2\" >>$work/calls ;; esac"
-for tests in compression/tests/compression/compression_cuda gpu/tests/client/trainers/trainer; do
-  pretend "build/${tests}_tests" "echo ${tests##*/} >>$work/calls
+pretend "$work/bin/nvidia-smi" 'echo "NVIDIA Pretend, 580.1"; echo "NVIDIA Other, 580.1"'
+pretend "$work/bin/compute-sanitizer" "echo test \"\$2\" >>$work/calls"
+pretend "$work/bin/python3" "case \$1 in
+  -c) echo 2.11 /opt/pretend/lib ;;
+  */runner.py) shift 2; printf 'test %s\n' \"\$@\" >>$work/calls ;;
+  *) echo speed rounds >>$work/calls; echo \"| rates of \$1 |\" ;;
+esac"
+for tests in compression_cuda gpu; do
+  pretend "bin/${tests}_tests" "echo test $tests >>$work/calls
     cat $work/results >\"\$GOSSAMER_TEST_REPORT\"; ! grep -q failed $work/results"
 done
-pretend build/compression/gossamer-bench-compression "echo bench \"\$2\" >>$work/calls
+pretend bin/gossamer-bench-compression "echo speed \"\$2\" >>$work/calls
   [ \$2 = cpu ] && ms=80.5 || ms=0.5
   echo 'method encode ms GB/s decode ms bytes ratio error of floor of floor'
   echo int8 \$ms 204 0.4 25559040 4.00 0.00800 0.85 0.86"
-pretend build/gpu/gossamer "echo simulate \"\$3\" \"\$7\" >>$work/calls
-  while [ \"\$1\" != --run.out ]; do shift; done
-  mkdir -p \"\$2\"; printf '{\n  \"final_test_accuracy\": 0.9,\n  \"samples_per_s\": 1234,\n  \"bytes_up\": 56\n}\n' >\"\$2/summary.json\""
 
 echo 'passed 0.1 0.1 Some.Test' >"$work/results"
 expect 0 '| `int8` | 0.5 | 80.5 | 204 | 0.85 |'
-expect 0 '| `cnn` | `sgd` | `top_k` | `cuda` | 1234 | 0.9 | 56 |'
-expect 0 '| rates of experiments/bench/gpu_table.py |'
-grep -qF '# CUDA code on NVIDIA Pretend' "$work/report/report.md" || fail "no report: $(ls "$work/report")"
-order=$(cut -d ' ' -f 1,2 "$work/calls" | uniq | head -n 11 | paste -sd ,)
-[[ $order == 'cmake --preset,cmake --build,compression_cuda,bench cpu,bench cuda,cmake --preset,cmake --build,trainer,python3 tests/integration/gpu_test.py,simulate cnn,'* ]] ||
-  fail "the steps are: $order"
-[[ $(tail -n 1 "$work/calls") == 'compute-sanitizer racecheck' ]] || fail "the last step is $(tail -n 1 "$work/calls")"
-grep -q -- '--preset compression .*-DCMAKE_CUDA_ARCHITECTURES=90 ' "$work/calls" || fail "$(<"$work/calls")"
-grep -q -- '-DGOSSAMER_TORCH_PACKAGE=/opt/pretend/torch' "$work/calls" || fail "$(<"$work/calls")"
+for words in '# Gossamer on NVIDIA Pretend' 'commit abc123' '| rates of experiments/bench/gpu_rounds.py |'; do
+  grep -qF "$words" "$work/report/report.md" || fail "expected '$words' in: $(<"$work/report/report.md")"
+done
+[[ $(cut -d ' ' -f 1 "$work/calls" | uniq | xargs) == 'test speed' ]] || fail "the steps are: $(<"$work/calls")"
+for class in $(sed -n 's/^class \(.*\)(OnGpu):/\1/p' "$1/tests/integration/gpu_test.py" | grep -vE 'Sites|Steps|Faults') racecheck; do
+  grep -qx "test $class" "$work/calls" || fail "$class has not run: $(<"$work/calls")"
+done
 
 echo 'failed 0.1 0.1 Other.Test' >>"$work/results"
-expect 1 '**failed**: 1 passed, 1 failed, 0 skipped; see [kernels.log](kernels.log)'
-grep -q '^| `cnn`' "$work/out" || fail "a failed test ends the rest: $(<"$work/out")"
+expect 1 '**failed**: 1 passed, 1 failed, 0 skipped; see [formulas.log](formulas.log)'
+grep -q '^| `int8`' "$work/out" || fail "a failed test ends the rest: $(<"$work/out")"
+expect 0 '| `int8`' --speed
 echo 'skipped 0.1 0.1 Other.Test' >"$work/results"
-expect 1 '0 passed, 0 failed, 1 skipped'
+expect 1 '0 passed, 0 failed, 1 skipped' --tests
+! grep -q speed "$work/calls" || fail "--tests has measured"
 
-echo 'passed 0.1 0.1 Some.Test' >"$work/results"
+cd "$work/clone"
+pretend scripts/gpu_pack.sh "echo pack \"\$1\" >>$work/calls"
+expect 0 '| `int8`' --speed
+[[ $(head -n 1 "$work/calls") == 'pack python3' ]] || fail "a clone has not built its pack: $(<"$work/calls")"
+
 pretend "$work/bin/python3" 'exit 1'
-expect 0 'python3 has no PyTorch'
+expect 1 'expected a python3 with NumPy'

@@ -5,7 +5,7 @@ set -euo pipefail
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/scripts" "$work/bin"
-cp "$1"/scripts/{conda.sh,jobs.sh,test.sh,test_report.py} "$work/scripts/"
+cp "$1"/scripts/{conda.sh,jobs.sh,nvcc.sh,test.sh,test_report.py} "$work/scripts/"
 cd "$work"
 unset "${!GOSSAMER_TEST_@}"
 export CALLS=$work/calls

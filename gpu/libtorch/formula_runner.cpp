@@ -65,6 +65,11 @@ void FormulaRunner::apply(const Formula& formula, std::span<float* const> operan
   apply_by_operators(gpu_, formula, operands, count);
 }
 
+std::size_t FormulaRunner::most_temporary_floats(std::size_t count) noexcept {
+  constexpr std::size_t kMostTemporaries = 12;
+  return kMostTemporaries * std::min(count, kFloatsPerOperator);
+}
+
 bool FormulaRunner::try_kernel(const Formula& formula, std::size_t operands) {
   FloatBuffer wanted = trial_floats(operands * kTrialFloats), found(wanted.size());
   const FloatVector there({wanted.size(), &gpu_});

@@ -19,6 +19,8 @@ class FormulaRunner {
       : gpu_(gpu), number_(number), kernels_(kernels) {}
 
   void apply(const Formula& formula, std::span<float* const> operands, std::size_t count);
+  // Returns a bound on the memory that libtorch's operators take for operands of this size.
+  static std::size_t most_temporary_floats(std::size_t count) noexcept;
 
  private:
   struct Trial {

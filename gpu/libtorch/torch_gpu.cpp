@@ -21,9 +21,7 @@ class TorchGpu final : public Gpu {
   std::size_t floats_below_peak() const noexcept { return peak_ - std::min<std::size_t>(peak_, held_); }
 
   std::shared_ptr<float> allocate(std::size_t count) override {
-    const std::size_t asked = held_ + count;
-    for (std::size_t peak = peak_; peak < asked && !peak_.compare_exchange_weak(peak, asked);) {
-    }
+    note_request(count);
     at::Tensor memory = at::empty({static_cast<std::int64_t>(count)}, at::dtype(at::kFloat).device(device_));
     held_ += count;
     return {memory.data_ptr<float>(), [this, memory, count](float*) { held_ -= count; }};
@@ -34,10 +32,21 @@ class TorchGpu final : public Gpu {
   }
 
   void apply(const Formula& formula, std::span<float* const> operands, std::size_t count) override {
-    formulas_.apply(formula, operands, count);
+    try {
+      formulas_.apply(formula, operands, count);
+    } catch (const c10::Error&) {
+      note_request(FormulaRunner::most_temporary_floats(count));
+      throw;
+    }
   }
 
  private:
+  void note_request(std::size_t count) {
+    const std::size_t asked = held_ + count;
+    for (std::size_t peak = peak_; peak < asked && !peak_.compare_exchange_weak(peak, asked);) {
+    }
+  }
+
   at::Device device_;
   FormulaRunner formulas_;
   std::atomic<std::size_t> held_ = 0, peak_ = 0;  // in floats

@@ -21,7 +21,8 @@ at::Tensor pinned_floats(std::size_t count);
 // Copies a tensor of the host to a device, without waiting for that. The CPU gets the tensor itself.
 at::Tensor upload(const at::Tensor& tensor, at::Device device);
 
-// Returns how many more floats the GPU's FloatVectors have asked for at their peak than they hold now.
+// Returns how many more floats the GPU's vectors and formulas have asked for at their peak, granted or not,
+// than they hold now.
 std::size_t floats_below_peak(at::Device device);
 
 }  // namespace gossamer

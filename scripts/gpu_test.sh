@@ -87,9 +87,9 @@ run_tests() {
   beside "Models, features and checkpoints" models "${cases[@]}" Quick Models
   beside "Ranks under mpirun" ranks "${cases[@]}" Ranks
   [[ ! -d data/mnist ]] || beside "Accuracy on MNIST" accuracy "${cases[@]}" Accuracy
-  beside "Formulas and transfers" formulas gpu_tests
+  beside "Formulas and transfers" formulas gpu_tests --each_apart --together=100
   if [[ -e bin/compression_cuda_tests ]]; then
-    beside "Compression, bit for bit" compression compression_cuda_tests
+    beside "Compression, bit for bit" compression compression_cuda_tests --each_apart --together=25 --jobs=4
     for tool in memcheck racecheck; do
       ! command -v compute-sanitizer >/dev/null ||
         beside "compute-sanitizer, $tool" $tool compute-sanitizer --tool $tool --target-processes all --error-exitcode 1 \

@@ -33,7 +33,7 @@ std::unique_ptr<Model> model_of(const std::string& name) {
 std::vector<float> gradient_of(Gradients& gradients, Model& model) {
   std::vector<float> flat;
   for (std::size_t i = 0; i < model.parameters().size(); ++i) {
-    const auto part = gradients.of(i);
+    const auto part = gradients.of(i).host();
     flat.insert(flat.end(), part.begin(), part.end());
   }
   return flat;

@@ -315,14 +315,13 @@ class Steps(OnGpu):
 
 class EachStep(Steps):
     def test_of_each_algorithm_moves_only_its_batch(self):
-        by_parts = {"lbfgs", "conjugate_gradient", "fedsgd"}
-        needs = {**NEEDS, "codistillation": {**NEEDS["codistillation"], "data.clients": 3, "run.rounds": 2},
-                 "adaptive_tau": {**NEEDS["adaptive_tau"], "sync.local_steps": "fixed"}}
+        by_parts = {"lbfgs", "conjugate_gradient", "fedsgd", "dc_asgd", "adaptive_tau"}
+        needs = {**NEEDS, "codistillation": {**NEEDS["codistillation"], "data.clients": 3, "run.rounds": 2}}
         self.expect_only_batches(*({"algorithm.name": name, **needs.get(name, {})}
                                    for name in self.listed("algorithm.name") if name not in {"sync_sgd", *by_parts}))
-        for name in by_parts:  # their one batch has all examples
+        for name in by_parts:  # they fix their number of steps, so their batches get further parts
             with self.subTest(name):
-                keys = {"algorithm.name": name, "data.clients": 1, "run.rounds": 1}
+                keys = {"algorithm.name": name, **NEEDS.get(name, {}), "data.clients": 1, "run.rounds": 1}
                 whole, parts = (self.succeed({**keys, "client.micro_batch_size": size}) for size in (20, 4))
                 for count in "sent", "fetched", "blocking":
                     self.assertEqual(parts.counts(count), whole.counts(count), count)

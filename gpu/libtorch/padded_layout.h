@@ -38,7 +38,7 @@ class PaddedLayout {
   void for_tensors(std::size_t offset, std::size_t count, const Use& use) const;
 
   std::vector<TensorSpec> tensors_;
-  std::vector<std::size_t> ends_;  // of the tensors on the host
+  std::vector<std::size_t> ends_;  // where each tensor ends on the host
 };
 
 }  // namespace gossamer

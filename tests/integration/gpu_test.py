@@ -388,7 +388,7 @@ class Faults(OnGpu):
             self.assertNotIn("out of the run", run.said)
 
     def test_a_private_run_ends_if_only_its_optimizer_does_not_fit(self):
-        keys = {**PRIVATE, "model.mlp.hidden": "100"}  # of 0.3 MiB
+        keys = {**PRIVATE, "model.mlp.hidden": "100"}  # 0.3 MiB of weights
         self.succeed(keys, STAND_IN_MIB=2)
         run = Run(self.new_path(), {**keys, **ADAM, "client.optimizer": "amsgrad"}, "cuda", STAND_IN_MIB=2)
         self.assertEqual(run.code, 3, run.said)

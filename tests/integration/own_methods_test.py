@@ -3,6 +3,8 @@
 
 import copy
 import math
+import pathlib
+import shutil
 import unittest
 
 import numpy as np
@@ -100,6 +102,15 @@ class Methods(OwnRuns):
         run.kill()
         self.finish(self.own(f"train {KEYS} {keys} --run.out {folder} --run.resume", MPIRUN))
         self.assertEqual(model_in(folder), model_in(self.trained(keys)))
+
+    def test_the_stored_states_of_a_released_loop_go_on(self):
+        stored, folder = pathlib.Path(__file__).parents[1] / "released/5cf4e0fb/moon", self.new_path()
+        shutil.copytree(stored, folder)
+        self.finish(self.own(f"simulate {folder}/config.ini --run.out {folder} --run.resume --run.rounds 8"))
+        self.assertEqual(column_in(folder, "wall_s")[:4], column_in(stored, "wall_s"))  # not trained again
+        found = tensors_in(folder / "model.safetensors")
+        for name, expected in tensors_in(stored / "model-after-8.safetensors").items():
+            np.testing.assert_allclose(found[name], expected, atol=1e-5, err_msg=name)
 
     def test_a_plan_chooses_clients_and_tells_them_settings(self):
         keys = f"{REPORTS} --server.strategy planning"

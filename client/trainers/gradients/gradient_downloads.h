@@ -40,7 +40,7 @@ class GradientDownloads {
 
   GradientFlow& flow_;
   c10::Stream stream_;
-  std::vector<Entry> entries_;  // of the bucket that is being filled
+  std::vector<Entry> entries_;  // the open bucket
   std::vector<at::Tensor> values_;
   std::size_t floats_ = 0;
   std::deque<Bucket> started_;

@@ -68,7 +68,7 @@ def build_for_file(file: str, builds: dict[str, CompileSettings], folder: Path) 
     if file not in builds:
         sys.exit(f"{file}: no target of {folder} compiles it")
     build = builds[file]
-    if re.search(r"^#include <(torch|ATen/ops)/", (ROOT / file).read_text(), re.M):
+    if re.search(r"^#include <(torch/|ATen/ops/|ATen/ATen\.h)", (ROOT / file).read_text(), re.M):
         return CompileSettings(build.group, build.flags + TORCH_FIRST)
     return build
 

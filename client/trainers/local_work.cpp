@@ -68,14 +68,16 @@ void LocalWork::prepare(std::span<const float> start, const TrainTask& task) {
   // One thread a trainer; the setting belongs to the calling thread.
   if (at::get_num_threads() != 1) at::set_num_threads(1);
   task_ = task;
+  Workspace::Staged fixed;
   if (task.mask) {
     fixed_values_.assign(start.size(), std::numeric_limits<float>::quiet_NaN());
     task.mask->restore_outside(fixed_values_, start);
+    fixed = workspace_.stage(fixed_values_);
   }
   // Before the model moves, since its trial of one example runs on the CPU.
   const bool has_batches = !private_ && start_batches(batches_, settings_.batches, task, *model_);
   workspace_.open(start, /*waits_for_peers=*/task.exchange != nullptr);
-  if (task.mask) fixed_ = workspace_.place(fixed_values_);
+  if (task.mask) fixed_ = workspace_.place(fixed);
   if (optimizer_options_)
     optimizer_ = make_client_optimizer(*optimizer_options_, workspace_.tensors(), workspace_.gpu());
   samples_ = 0;

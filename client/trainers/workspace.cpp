@@ -95,13 +95,17 @@ std::vector<at::Tensor> Workspace::flat_tensors() const {
 
 Floats Workspace::weights() const { return open_ ? open_->model->values() : model_.values(); }
 
-ConstFloats Workspace::place(std::span<const float> values) {
-  if (gpu_ == nullptr || values.empty()) return values;
-  return open_->placed.emplace_back(upload_padded(layout_->pad(values), gpu_)).floats();
+Workspace::Staged Workspace::stage(std::span<const float> values) const {
+  return {values, gpu_ == nullptr || values.empty() ? at::Tensor() : layout_->pad(values)};
+}
+
+ConstFloats Workspace::place(const Staged& staged) {
+  if (!staged.padded.defined()) return staged.values;
+  return open_->placed.emplace_back(upload_padded(staged.padded, gpu_)).floats();
 }
 
 Floats Workspace::place_to_change(std::span<float> values) {
-  const ConstFloats placed = place(values);
+  const ConstFloats placed = place(stage(values));
   return {const_cast<float*>(placed.data()), placed.size(), placed.gpu()};
 }
 

@@ -46,8 +46,14 @@ class Workspace {
   bool keeps_change() const noexcept;
 
   Floats weights() const;
+  // Values that are ready for place(). Staging them before open() copies while another trainer has the GPU.
+  struct Staged {
+    std::span<const float> values;
+    at::Tensor padded;  // undefined for the CPU
+  };
+  Staged stage(std::span<const float> values) const;
   // Return these values in this place.
-  ConstFloats place(std::span<const float> values);
+  ConstFloats place(const Staged& staged);
   Floats place_to_change(std::span<float> values);
   // place() for the weights of open(), before they have changed: a GPU copies its own.
   ConstFloats place_weights(std::span<const float> weights);

@@ -48,7 +48,7 @@ GOSSAMER_FORMULA V magnitude(const V& x) {
 }
 
 template <class Condition, class V>
-GOSSAMER_FORMULA V choose(const Condition& condition, V if_true, V if_false) {
+GOSSAMER_FORMULA V choose(const Condition& condition, const V& if_true, const V& if_false) {
   if constexpr (std::same_as<V, float>) {
     return condition ? if_true : if_false;
   } else {
@@ -57,7 +57,7 @@ GOSSAMER_FORMULA V choose(const Condition& condition, V if_true, V if_false) {
 }
 
 template <class Condition, class V>
-GOSSAMER_FORMULA V choose_or_zero(const Condition& condition, V if_true) {
+GOSSAMER_FORMULA V choose_or_zero(const Condition& condition, const V& if_true) {
   if constexpr (std::same_as<V, float>) {
     return condition ? if_true : 0.0F;
   } else {

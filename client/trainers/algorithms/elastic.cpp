@@ -52,13 +52,14 @@ void ElasticTrainer::go_on(const TrainTask& task) {
 
 void ElasticTrainer::work(const TrainTask& task, std::span<const float> offset, float factor) {
   TrainingState& state = *task.state;
-  const auto guard = work_.begin_at(state[0], task);
   Workspace& workspace = work_.workspace();
+  const Workspace::Staged staged = workspace.stage(offset);
+  const auto guard = work_.begin_at(state[0], task);
   const std::span<float> kept_velocity = has_velocity_ ? state[1] : std::span<float>();
   const Floats velocity = workspace.place_to_change(kept_velocity);
   const std::int64_t steps = work_.steps();
   if (steps > 0) step(velocity);
-  add_scaled(work_.weights(), -factor, workspace.place(offset));
+  add_scaled(work_.weights(), -factor, workspace.place(staged));
   for (std::int64_t done = 1; done < steps; ++done) step(velocity);
   workspace.fetch(velocity, kept_velocity);
   std::ranges::copy(work_.end(), state[0].begin());

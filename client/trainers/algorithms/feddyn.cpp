@@ -30,8 +30,9 @@ class FedDynTrainer final : public LocalTrainer {
     // The linear and the proximal term together equal one proximal term around this anchor.
     for (std::size_t i = 0; i < trained; ++i) anchor_[i] = global[i] + own[i];
 
+    const Workspace::Staged staged = work_.workspace().stage(anchor_);
     const auto guard = work_.begin_at(global, task);
-    const ConstFloats anchor = work_.workspace().place(anchor_);
+    const ConstFloats anchor = work_.workspace().place(staged);
     for (std::int64_t left = work_.steps(); left > 0; --left) work_.step(alpha_, anchor);
     work_.end();
     Update update = work_.end_with_difference(global);

@@ -28,8 +28,9 @@ class ScaffoldTrainer final : public LocalTrainer {
     const std::span<float> own = state[0];
     subtract(common, own, correction_);
 
+    const Workspace::Staged staged = work_.workspace().stage(correction_);
     const auto guard = work_.begin_at(global, task);
-    const ConstFloats correction = work_.workspace().place(correction_);
+    const ConstFloats correction = work_.workspace().place(staged);
     const std::int64_t steps = work_.steps();
     const float lr = work_.rate();
     for (std::int64_t left = steps; left > 0; --left) {

@@ -5,6 +5,9 @@ if(GOSSAMER_CUDA STREQUAL "OFF" OR (GOSSAMER_CUDA STREQUAL "AUTO" AND GOSSAMER_S
   return()
 endif()
 
+if(NOT CMAKE_CUDA_COMPILER)  # an earlier search may have failed
+  unset(CMAKE_CUDA_COMPILER CACHE)
+endif()
 include(GossamerNvcc)
 include(CheckLanguage)
 check_language(CUDA)

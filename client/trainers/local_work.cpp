@@ -56,6 +56,8 @@ LocalWork::LocalWork(const Options& options, std::unique_ptr<Model> model)
   if (private_) return;
   gradients_ = make_gradients(workspace_);
   check_batches(settings_.batches, *model_);
+  // Its first call may try the module on the CPU, which must not happen once the module has moved.
+  if (workspace_.gpu() != nullptr) static_cast<void>(model_->smallest_batch());
 }
 
 LocalWork::Guard LocalWork::begin_at(std::span<const float> start, const TrainTask& task) {
@@ -74,8 +76,6 @@ void LocalWork::prepare(std::span<const float> start, const TrainTask& task) {
     task.mask->restore_outside(fixed_values_, start);
     fixed = workspace_.stage(fixed_values_);
   }
-  // Before the model moves, since its trial of one example runs on the CPU.
-  const bool has_batches = !private_ && start_batches(batches_, settings_.batches, task, *model_);
   workspace_.open(start, /*waits_for_peers=*/task.exchange != nullptr);
   if (task.mask) fixed_ = workspace_.place(fixed);
   if (optimizer_options_)
@@ -93,7 +93,7 @@ void LocalWork::prepare(std::span<const float> start, const TrainTask& task) {
   if (private_) {
     private_->begin(task);
   } else {
-    if (!has_batches) return;
+    if (!start_batches(batches_, settings_.batches, task, *model_)) return;
     epoch_steps_ = batches_.batches_per_epoch();
     if (settings_.batches.prefetches) batches_.prefetch(steps());
   }

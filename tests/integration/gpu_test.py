@@ -144,6 +144,9 @@ class Quick(OnGpu):
         run = self.agree({**FACTORS, "model.mlp.hidden": "101,101"})
         self.assertLess(last_round_in(run.folder)["bytes_up"], 4 * weights_in(run.folder).nbytes)
 
+    def test_a_ring_of_unequal_peers_with_a_module(self):
+        self.agree({**RING, **self.file(modules.cnn), "data.partition": "quantity_skew"})
+
     def test_a_module_keeps_what_its_passes_change(self):
         self.agree({**self.file(modules.Restless), "model.loss": "module", "client.weight_decay": 0.1,
                     "algorithm.name": "fednova"})
@@ -189,6 +192,7 @@ class Models(OnGpu):
             {"client.weight_decay": 0.1, "client.decay_all": "false", "algorithm.name": "scaffold"},
             {"client.lr_schedule": "inverse_sqrt", "client.local_epochs": 3},
             {"client.optimizer_state": "keep", **ADAM},
+            {**self.file(modules.cnn), "client.batch_size": 19},  # which leaves one example
             {"algorithm.name": "lbfgs", "client.micro_batch_size": 7},
             {"algorithm.name": "eamsgd", "sync.mode": "async"},
             {"quantization.method": "calibrate"},

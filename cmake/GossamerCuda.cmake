@@ -36,6 +36,8 @@ if(nvcc_release GREATER_EQUAL 12)
   endif()
   enable_language(CUDA)
   list(FILTER CMAKE_CUDA_IMPLICIT_LINK_DIRECTORIES EXCLUDE REGEX /gcc/)  # or the linker takes that older C++ library
+  # This nvcc's own runtime, since the search below prefers the system's.
+  find_library(CUDA_CUDART cudart HINTS ${CMAKE_CUDA_COMPILER_TOOLKIT_ROOT} PATH_SUFFIXES lib64 NO_DEFAULT_PATH)
   find_package(CUDAToolkit QUIET)
   if(CUDAToolkit_FOUND)
     set(GOSSAMER_HAVE_CUDA ON)

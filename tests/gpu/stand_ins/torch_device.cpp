@@ -330,6 +330,9 @@ void add_recurrent_cells(torch::Library& library) {
   library.impl("_thnn_fused_gru_cell", gru_cell);
 }
 
+// A GPU rounds roots correctly, and MKL does not.
+at::Tensor exact_root(const at::Tensor& x) { return x.to(at::kDouble).pow(0.5).to(x.scalar_type()); }
+
 // The CPU's form would draw from the CPU's generator.
 std::tuple<at::Tensor, at::Tensor> dropout(const at::Tensor& x, double p, c10::optional<bool>) {
   const at::Tensor kept = at::empty_like(x).bernoulli_(1 - p);
@@ -352,6 +355,7 @@ TORCH_LIBRARY_IMPL(aten, CUDA, library) {
   for (const char* const name : {"as_strided", "view", "_reshape_alias", "unfold"})
     library.impl(name, torch::CppFunction::makeFromBoxedFunction<make_view>());
   library.impl("native_dropout", dropout);
+  library.impl("sqrt", exact_root);
   add_recurrent_cells(library);
 }
 

@@ -76,7 +76,7 @@ at::Tensor pinned_floats(std::size_t count) {
 }
 
 at::Tensor upload(const at::Tensor& tensor, at::Device device) {
-  if (device.is_cpu()) return tensor;
+  if (!device.is_cuda()) return tensor.to(device);
   const at::Tensor pinned = at::empty(tensor.sizes(), tensor.options().pinned_memory(true)).copy_(tensor);
   return pinned.to(device, /*non_blocking=*/true);
 }

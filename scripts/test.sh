@@ -203,7 +203,7 @@ part_cuda() {
   begin stand-ins
   build release test_programs {kernels,trainer}_on_fibres_tests && run_tests release -R "${slow_tests[cuda]}"
   begin cuda
-  if ! provide_nvcc python3; then
+  if ! provide_nvcc python3 || [[ -n ${CUDACXX:-} && -z $(command -v "$CUDACXX") ]]; then
     run_script sh -c 'echo "skipped: nvcc was not found"; exit 77'
     return
   fi

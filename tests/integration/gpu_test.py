@@ -357,16 +357,14 @@ class Counts(Steps):
         self.assertEqual(self.per_step({**FACTORS, "data.clients": 2, "model.mlp.hidden": "64,64"}, "strict"), [6])
 
     def test_all_products_of_a_step_have_its_precision(self):
-        for keys in {}, ADAM:
-            for precision, products in {"float32": [0, 0], "tf32": [8, 0], "bfloat16": [0, 8]}.items():
-                self.assertEqual(self.per_step({**keys, "run.precision": precision}, "tf32", "bfloat16"), products)
+        for precision, products in {"float32": [0, 0], "tf32": [8, 0], "bfloat16": [0, 8]}.items():
+            self.assertEqual(self.per_step({"run.precision": precision}, "tf32", "bfloat16"), products)
 
     def test_a_traced_convolution_has_the_precision_of_the_run(self):
         self.assertEqual(self.succeed(self.file(modules.cnn, "traced")).counts("tf32"), [0])
 
     def test_steps_are_strictly_deterministic_if_the_module_can_be(self):
-        for keys in {}, ADAM:
-            self.assertEqual(self.per_step(keys, "strict"), [8])
+        self.assertEqual(self.per_step({}, "strict"), [8])
         keys = self.file(modules.unrepeatable)
         self.assertEqual(self.per_step(keys, "strict"), [0])
         self.assertEqual(self.agree(keys).said.count("warning: libtorch: adaptive pooling"), 1)

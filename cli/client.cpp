@@ -5,7 +5,6 @@
 #include <ATen/ops/mm.h>
 #include <ATen/ops/ones.h>
 
-#include <filesystem>
 #include <utility>
 
 #include "cli/commands.h"
@@ -22,7 +21,6 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
-#include "datasets/data_options.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/fleet/security.h"
 #include "engine/fleet/server_connection.h"
@@ -105,8 +103,8 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
   const std::unique_ptr<Federation> site = run && !wakeup ? admitted_site(line, rules, *run) : set_up_site(line, run);
   Federation& federation = *site;
   if (run && !is_pipelined(federation.options)) {
-    const std::filesystem::path data = data_path(federation.options, federation.options.text("data.dataset"));
-    set_default_state_dir(federation.options, *run, std::filesystem::absolute(data).lexically_normal());
+    if (wakeup) rules.open_budget(federation.options, *run, absolute_data_path(federation.options));
+    set_default_state_dir(federation.options, *run, absolute_data_path(federation.options));
   }
   log_info(accepted_guarantee(federation.options));
   // Among several clients only the first has logged the warnings that hold for all.
@@ -130,7 +128,7 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
   const auto serve = [&](Transport& transport, const Participant::Reach& reach) {
     federation.initial.reset();  // the server sends its own
     Participant participant(options, *federation.data, std::move(federation.model));
-    participant.ignore_servers_folders();
+    participant.act_as_site();
     participant.watch_work([&](const Assignment& work) { rules.note_work(work); });
     participant.wait_like(waits_of_devices(options, federation.examples_of_clients()));
     ModelInbox inbox(transport);
@@ -143,9 +141,9 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
     if (reason == "signal" && !rules.stays()) note_stop();  // it may be the server's
     if (participant.is_out()) throw RunError("this client is out of the run");
     const ClientId own = client != kUnassignedClient ? client : participant.assigned_id();
-    if (reason == "signal") return 0;
-    keep_final_model(federation, participant.model(), inbox, own, participant.personal_layers(own));
-    remove_method_states(options, own);
+    if (reason != "signal")
+      keep_final_model(federation, participant.model(), inbox, own, participant.personal_layers(own));
+    leave_state_folder(options, own);
     return 0;
   };
   auto [transport, reach_shards] =
@@ -155,7 +153,7 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
     const DeviceEnd end = run_devices(federation, *transport, {{client}, timeout}, federation.stop_requested);
     if (end.reason == "signal") note_stop();
     if (end.is_out) throw RunError("this client is out of the run");
-    remove_method_states(options, client);
+    leave_state_folder(options, client);
     return 0;
   }
   if (are_peers(options)) {
@@ -167,7 +165,7 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
     const int code = run_peer(federation, inbox, client);
     const ClientId own = id < 0 && inbox.final_model() ? inbox.final_model()->header.client : client;
     keep_final_model(federation, *federation.model, inbox, own, std::nullopt);
-    remove_method_states(options, own);
+    leave_state_folder(options, own);
     return code;
   }
   return serve(*rules.recorded(std::move(transport)), reach_shards);

@@ -37,7 +37,7 @@ void simulate_server(Federation& federation) {
   std::vector<ClientId> ids(static_cast<std::size_t>(options.integer("data.clients")));
   std::iota(ids.begin(), ids.end(), 0);
   save_client_models(federation, *federation.model, result, ids, [&](ClientId client) {
-    return personal_part_in(*federation.model->layout(), clients.states().copy(client).training);
+    return personal_part_in(clients.states().copy(client).training);
   });
 }
 

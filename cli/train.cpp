@@ -21,6 +21,7 @@
 #include "gpu/libtorch/device.h"
 #include "client/evaluator.h"
 #include "client/participant.h"
+#include "client/state/saved_states.h"
 #include "client/trainers/federated_model.h"
 #include "comms/mpi/mpi_broadcast.h"
 #include "comms/mpi/mpi_transport.h"
@@ -107,7 +108,7 @@ class Seats {
 };
 
 bool checkpoints_hold_states(const Options& options) {
-  return saves_client_state(options, false) && options.text("client.state_dir").empty() &&
+  return clients_keep_state(options) && options.text("client.state_dir").empty() &&
          (!has_aggregator_tree(options) || can_resume_tree(options));
 }
 
@@ -184,9 +185,7 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
     driving.services.save_clients = [&](CheckpointWriter&) {
       participant.save_states(coordinator->version(), own);
     };
-  const bool has_state_dir = saves_client_state(options, false) && !options.text("client.state_dir").empty();
-  // Aggregators on ranks of their own pass an announcement on only for a shared folder.
-  if (has_state_dir && seats.plan() != nullptr) federation.saves_by_time = false;
+  const bool has_state_dir = clients_keep_state(options) && !options.text("client.state_dir").empty();
   driving.services.announce = [&](Round version) -> std::uint64_t {
     // The driver has waited for the files of a scheduled checkpoint.
     const bool needs_files = !checkpoints.empty() && !CheckpointSchedule(options).due(version);

@@ -94,6 +94,7 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
   std::optional<ZmqEndpoint> endpoint;
   std::unique_ptr<Transport> inbox;
   PeerPlace place;
+  place.is_site = true;
   place.device_seconds = training_of_devices(options, federation.examples_of_clients());
   std::string address;
   if (plan) {

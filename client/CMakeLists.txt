@@ -10,6 +10,7 @@ gossamer_library(gossamer_session
   SOURCES
     session/answer_book.cpp session/client_host.cpp session/client_session.cpp state/client_states.cpp updates/journey.cpp session/mailbox.cpp updates/received_models.cpp
     state/saved_states.cpp state/state_folder.cpp state/state_keeper.cpp state/state_spill.cpp state/loop_state.cpp
+    state/numbered_states.cpp
     sums/site_sums.cpp sums/sum_folder.cpp updates/update_encoder.cpp updates/model_decoder.cpp session/copy_routes.cpp
     attacks/alie.cpp attacks/forgery.cpp attacks/gaussian.cpp attacks/ipm.cpp attacks/sign_flip.cpp
     session/turn_guard.cpp

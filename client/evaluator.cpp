@@ -314,7 +314,8 @@ void check_metric(const Options& options, const ExampleShape& shape) {
     return;
   }
   if (shape.kind == FeatureKind::tokens) refuse("is not computed for text; use accuracy or loss");
-  const bool by_scores = metric.value == &Measures::auc || metric.value == &Measures::average_precision;
+  const bool by_scores = metric.value == &Measures::auc || metric.value == &Measures::mean_site_auc ||
+                         metric.value == &Measures::average_precision;
   if (by_scores && !keeps_scores(shape))
     refuse(
         "is not computed for a label per pixel or token; use accuracy, loss, balanced_accuracy, f1 or iou");

@@ -80,7 +80,7 @@ std::optional<FloatBuffer> Participant::personal_layers(ClientId client) {
   const ParameterLayout& layout = *model().layout();
   if (std::ranges::none_of(layout.tensors(), &TensorSpec::personal)) return std::nullopt;
   const ClientState* const state = host_.states().after(client, std::numeric_limits<Round>::max() - 1);
-  return state == nullptr ? std::nullopt : personal_part_in(layout, state->training);
+  return state == nullptr ? std::nullopt : personal_part_in(state->training);
 }
 
 }  // namespace gossamer

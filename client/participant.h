@@ -43,8 +43,12 @@ class Participant {
   std::string serve(Transport& transport, std::vector<ClientId> clients, std::chrono::seconds patience,
                     const std::function<bool()>& stop_requested, const Reach& reach = {});
 
-  // Before serve(), if the coordinator is not of this process's job: a folder that it names is not used.
-  void ignore_servers_folders() noexcept { settings_.takes_folders = false; }
+  // Before serve(), if the coordinator is not of this process's job: a folder that it names is not used, and
+  // see Replica::is_site.
+  void act_as_site() noexcept {
+    settings_.takes_folders = false;
+    client_->replica().is_site = true;
+  }
 
   // Before serve(): SessionSettings::opened.
   void watch_work(std::function<void(const Assignment&)> opened) { settings_.opened = std::move(opened); }

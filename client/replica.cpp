@@ -56,14 +56,17 @@ void Replica::go_on(const Assignment& work, std::function<bool()> called_off) {
   TrainTask task = to_train_task(work, std::move(called_off));
   load_examples(task);
   const auto failure = training_.go_on(task);
-  if (failure && work.state != nullptr) work.state->failure = failure->reason;
+  if (!failure || work.state == nullptr) return;
+  work.state->failure = failure->reason;
+  work.state->failure_code = failure->code;
 }
 
 SiteReport Replica::evaluate(const Assignment& work) {
-  Evaluator evaluator(model_, data_.test_of(work.client), device_);
+  const auto examples = data_.test_of(work.client);
+  Evaluator evaluator(model_, examples, device_);
   evaluator.load(work.model.values);
   personal_.put(work.state == nullptr ? nullptr : &work.state->training, work.client, model_.values());
-  return {data_.name_of(work.client), in_units(evaluator.evaluate(), data_, work.client)};
+  return {data_.name_of(work.client), in_units(evaluator.evaluate(), data_, work.client), examples->size()};
 }
 
 std::vector<ValueRange> Replica::calibrate(const Assignment& work, std::int64_t most_examples) {

@@ -32,6 +32,9 @@ class Replica {
   void go_on(const Assignment& work, std::function<bool()> called_off);
   // Evaluates the assignment's model, with the client's personal layers, on the client's test examples.
   SiteReport evaluate(const Assignment& work);
+  // Whether this process is a real site, which sends nothing about one or two rows. A simulation may need
+  // them.
+  bool is_site = false;
   // Returns the activation ranges of the assignment's model on the client's training examples, for
   // quantization, in the order of range_tensors().
   std::vector<ValueRange> calibrate(const Assignment& work, std::int64_t most_examples);

@@ -18,7 +18,7 @@ namespace gossamer {
 
 // What is said over frames, in which order: the next number where an older program would not understand. The
 // layout of frames (kWireVersion) stays, so that such a one can be told.
-inline constexpr std::uint32_t kProtocolVersion = 13;
+inline constexpr std::uint32_t kProtocolVersion = 14;
 
 // What a client says first. Two sides that differ in the first two would train different models.
 struct Hello {

@@ -9,12 +9,6 @@
 #include "core/vectors.h"
 
 namespace gossamer {
-namespace {
-
-// The first float of a client's state, before a residual as long as the model.
-constexpr float kReplacedMark = -0x1.7c7c7cp127F;
-
-}  // namespace
 
 void swap_residuals(const Options& options, const ParameterLayout& layout, std::span<const StatePiece> pieces,
                     std::span<float> state, std::span<float> values) {
@@ -58,28 +52,22 @@ void ReplacedResidual::swap(std::span<float> state, std::span<float> values) con
   }
 }
 
-void ReplacedResidual::extract(FloatBuffer& state) const {
-  if (state.empty() || is_in(state)) return;
+FloatBuffer ReplacedResidual::extract(FloatBuffer state) const {
+  if (state.empty()) return {};
   if (state.size() != state_floats_) refuse_foreign_residual(options_);
-  FloatBuffer marked(1 + plan_.floats(), 0.0F);
-  swap(state, std::span(marked).subspan(1));
-  const bool has_residual = std::ranges::any_of(marked, [](float value) { return value != 0; });
-  marked.front() = kReplacedMark;
-  state = has_residual ? std::move(marked) : FloatBuffer();
+  FloatBuffer residual(plan_.floats(), 0.0F);
+  swap(state, residual);
+  return std::ranges::any_of(residual, [](float value) { return value != 0; }) ? residual : FloatBuffer();
 }
 
-bool ReplacedResidual::is_in(std::span<const float> state) noexcept {
-  return !state.empty() && state.front() == kReplacedMark;
-}
-
-void ReplacedResidual::apply(FloatBuffer& state, std::span<float> update) const {
-  if (state.size() != 1 + update.size()) throw RunError("the stored residual belongs to another model");
-  FloatBuffer marked = std::exchange(state, FloatBuffer(state_floats_, 0.0F));
-  const std::span<float> residual = std::span(marked).subspan(1);
+FloatBuffer ReplacedResidual::apply(FloatBuffer residual, std::span<float> update) const {
+  if (residual.size() != update.size()) throw RunError("the stored residual belongs to another model");
+  FloatBuffer state(state_floats_, 0.0F);
   // The new residual comes first, since momentum correction would count a part of the update more than once.
   // A pruned model's has another layout.
   if (setting_text_or(options_, "pruning.method", "none") == "none") swap(state, residual);
   add_scaled(update, 1, residual);
+  return state;
 }
 
 }  // namespace gossamer

@@ -17,19 +17,17 @@ void swap_residuals(const Options& options, const ParameterLayout& layout, std::
 // Throws the ConfigError for a stored state of another length than compression.up has for the model.
 [[noreturn]] void refuse_foreign_residual(const Options& options);
 
-// A client of a server keeps that residual in place of its compressor's state, until its next update.
+// A client of a server keeps that residual until its next update.
 class ReplacedResidual {
  public:
   // `options` outlive it.
   ReplacedResidual(const Options& options, const ParameterLayout& layout);
 
-  // Turns a state of these options' compressor into that form, which is empty without a residual.
-  void extract(FloatBuffer& state) const;
-
-  static bool is_in(std::span<const float> state) noexcept;
-  // Hands it to these options' compressor: `state` becomes that one's first state, and what has no place
-  // there is added to the update. Requires is_in().
-  void apply(FloatBuffer& state, std::span<float> update) const;
+  // Returns the residual in a state of these options' compressor, as long as the model; empty without one.
+  FloatBuffer extract(FloatBuffer state) const;
+  // Hands such a residual to these options' compressor, and returns that one's first state. What has no place
+  // there is added to the update.
+  FloatBuffer apply(FloatBuffer residual, std::span<float> update) const;
 
  private:
   void swap(std::span<float> state, std::span<float> values) const;

@@ -21,6 +21,7 @@ class StateMigration {
 
   bool is_needed() const noexcept { return old_floats_ != new_floats_; }
   std::size_t old_floats() const noexcept { return old_floats_; }
+  std::size_t new_floats() const noexcept { return new_floats_; }
   // Returns the new state, with zeros for pieces without a stored residual. `stored` needs old_floats().
   FloatBuffer convert(std::span<const float> stored) const;
 

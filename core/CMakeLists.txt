@@ -37,7 +37,9 @@ set(sources
   text/printable.cpp
   metrics/run_recorder.cpp
   tensors/safetensors.cpp
+  metrics/row_bins.cpp
   metrics/score_histogram.cpp
+  metrics/site_curves.cpp
   metrics/site_report.cpp
   settings/key_scope.cpp
   metrics/named_metrics.cpp

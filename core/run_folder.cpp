@@ -69,6 +69,7 @@ void delete_earlier_run(const RunFolder& folder) {
                     RunFolder::described(folder.model()),
                     RunFolder::described(folder.best_model())};
   std::error_code ignored;
+  fs::remove_all(folder.checkpoint_dir() / "best", ignored);
   for (const fs::directory_entry& entry : fs::directory_iterator(folder.path(), ignored)) {
     if (is_model_of_client(entry.path())) files.push_back(entry.path());
   }

@@ -17,7 +17,7 @@ set(sources
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources fleet/key_folder.cpp fleet/second_server.cpp fleet/security.cpp serve.cpp fleet/server_connection.cpp)
   list(APPEND sources stages/pipeline_fleet.cpp fleet/disk_space.cpp
-    site/audit.cpp site/check.cpp site/commands.cpp site/enrolment.cpp site/hashes.cpp site/policy.cpp site/record.cpp
+    site/audit.cpp site/budget.cpp site/check.cpp site/commands.cpp site/enrolment.cpp site/hashes.cpp site/policy.cpp site/record.cpp
     site/loop_site.cpp site/recorded.cpp site/site.cpp site/spending.cpp site/notice_listener.cpp
     site/state_home.cpp)
 endif()

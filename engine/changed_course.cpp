@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "client/state/numbered_states.h"
 #include "client/state/saved_states.h"
 #include "compression/replaced_residual.h"
 #include "core/checkpoint.h"
@@ -64,18 +65,19 @@ void check_changes(const RunSetup& setup, const RunFolder& folder, const std::ve
   if (reason != nullptr) throw ConfigError(refusal_to_resume(options, folder, changed, reason));
 }
 
-// Returns whether ClientStates::save() writes this section.
-bool is_of_client_states(std::string_view name) {
-  constexpr std::string_view kStart = "client ";
-  return name == "clients" || name == "client vectors" ||
-         (name.starts_with(kStart) && std::isdigit(static_cast<unsigned char>(name[kStart.size()])) != 0);
+// Returns whether the section has a vector of a client or peer: `owner`, a number, and perhaps a name.
+bool is_vector_of(std::string_view owner, std::string_view name) {
+  return name.starts_with(owner) && name.size() > owner.size() &&
+         std::isdigit(static_cast<unsigned char>(name[owner.size()])) != 0;
 }
 
-// Replaces the checkpoint by one that the run could have written with its new settings.
+// Replaces the checkpoint by one that the run could have written with its new settings. Calls `record`
+// once nothing can refuse the change; the next start completes a change that config.ini has.
 void convert_checkpoint(const RunSetup& setup, const RunFolder& folder, Round round,
                         const CheckpointReader& checkpoint, Options before,
                         const std::vector<ChangedKey>& changed,
-                        const std::function<std::int64_t(ClientId)>& examples_of_peers) {
+                        const std::function<std::int64_t(ClientId)>& examples_of_peers,
+                        const std::function<void()>& record) {
   const Options& options = setup.options;
   const bool has_new_compressor = has_part(changed, CoursePart::compressor);
   CheckpointWriter writer;
@@ -83,38 +85,49 @@ void convert_checkpoint(const RunSetup& setup, const RunFolder& folder, Round ro
   writer.add_text(kSettingsSection, identity_text(options));
   if (has_new_compressor) replaced.insert("method choice");
 
-  std::map<std::string, FloatBuffer> of_peers;
-  if (examples_of_peers && (has_new_compressor || has_part(changed, CoursePart::batch_size)))
-    of_peers = convert_peer_states(checkpoint, before, options, *setup.initial->layout, has_new_compressor,
-                                   examples_of_peers);
-  for (const auto& [name, values] : of_peers) {
-    writer.add_floats(name, values);
-    replaced.insert(name);
+  const ParameterLayout& layout = *setup.initial->layout;
+  StoredPeers peers;
+  if (examples_of_peers && (has_new_compressor || has_part(changed, CoursePart::batch_size))) {
+    peers = read_peer_states(checkpoint, before, layout);
+    convert_peer_states(peers, round, before, options, layout, has_new_compressor, examples_of_peers);
+  }
+  for (const auto& [peer, state] : peers) save_peer_state(writer, peer, views_of(state));
+  if (!peers.empty() && !is_gossip_run(before)) {
+    writer.add_floats("model", peers.begin()->second.at(Kept::model));
+    replaced.insert("model");
   }
 
   ClientStates states = client_states_in(folder, options);
-  const bool converts_states = has_new_compressor && !examples_of_peers && !pulls_on_request(options);
+  const bool converts_states = has_new_compressor && !examples_of_peers;
   if (converts_states) {
     before.set("server.shards", stored_value(options, "server.shards").value_or("1"));
-    const ReplacedResidual residual(before, *setup.initial->layout);
+    const ReplacedResidual replacing(before, layout);
     for (const ClientId client :
-         load_all_states(options, checkpoint, folder.checkpoint_dir(), round, states)) {
-      residual.extract(states.borrow(client).compression);
+         load_all_states(before, layout, checkpoint, folder.checkpoint_dir(), round, states)) {
+      ClientState& state = states.borrow(client);
+      if (FloatBuffer residual = replacing.extract(std::exchange(state.compression, {})); !residual.empty())
+        state.training[Kept::replaced_residual] = std::move(residual);
       states.release(client);
     }
     states.save(writer);
+    replaced.insert({"clients", kVectorCountsSection});
   }
 
   // One section at a time, since the clients' states may not fit into memory.
   for (const std::string& name : checkpoint.names()) {
-    if (replaced.contains(name) || (converts_states && is_of_client_states(name))) continue;
+    if (replaced.contains(name) || (converts_states && is_vector_of("client ", name)) ||
+        (!peers.empty() && is_vector_of("peer ", name)))
+      continue;
     writer.add_stream(name, checkpoint.section(name).size(), [&, name](const CheckpointWriter::Sink& sink) {
       sink(checkpoint.section(name));
       checkpoint.forget(name);
     });
     checkpoint.forget(name);
   }
+  // A checkpoint without its settings needs the old config.ini.
+  if (checkpoint.has(kSettingsSection)) record();
   writer.commit(checkpoint_path(folder.checkpoint_dir(), round));
+  if (!checkpoint.has(kSettingsSection)) record();
 }
 
 }  // namespace
@@ -129,22 +142,33 @@ void change_course(const RunSetup& setup, const RunFolder& folder,
   std::vector<SettingChange> changes = read_changes(folder.path());
   // A damaged checkpoint takes the run back.
   std::erase_if(changes, [&](const SettingChange& change) { return change.after_round > *round; });
+  const std::vector<IniEntry> stored = stored_identity(folder, &checkpoint);
+  // The record is written first, so a kill may have left changes in it that have not taken effect.
+  const auto is_void = [&](const SettingChange& change) {
+    if (change.after_round != *round) return false;
+    if (!course_part_of(change.setting)) return stored_value(options, change.setting) == change.before;
+    const auto kept = std::ranges::find(stored, change.setting, &IniEntry::key);
+    return kept == stored.end() || kept->value == change.before;
+  };
+  std::set<std::string> later;
+  for (std::size_t i = changes.size(); i-- > 0;) {
+    if (later.insert(changes[i].setting).second && is_void(changes[i]))
+      changes.erase(changes.begin() + static_cast<std::ptrdiff_t>(i));
+  }
   for (const char* key : {"run.rounds", "data.clients"}) {
     const std::string before = stored_value(options, key).value_or(options.raw(key));
     if (before != options.raw(key) && why_course_is_fixed(options, setup.place) == nullptr)
       changes.push_back({*round, key, before, options.raw(key)});
   }
-  const bool has_changed = !has_identity_of(options, checkpoint);
-  if (has_changed) {
-    const std::vector<IniEntry> stored = stored_identity(folder, &checkpoint);
-    const std::vector<ChangedKey> changed = keys_changed_since(options, stored);
-    const Options before = with_stored_course(options, stored);
-    check_changes(setup, folder, changed, has_identity_of(before, checkpoint));
-    convert_checkpoint(setup, folder, *round, checkpoint, before, changed, examples_of_peers);
-    for (const auto& [key, now, earlier] : changed) changes.push_back({*round, key, earlier, now});
-  }
-  write_changes(folder.path(), changes);
-  if (has_changed) folder.write_config(options);
+  if (has_identity_of(options, checkpoint)) return write_changes(folder.path(), changes);
+  const std::vector<ChangedKey> changed = keys_changed_since(options, stored);
+  const Options before = with_stored_course(options, stored);
+  check_changes(setup, folder, changed, has_identity_of(before, checkpoint));
+  for (const auto& [key, now, earlier] : changed) changes.push_back({*round, key, earlier, now});
+  convert_checkpoint(setup, folder, *round, checkpoint, before, changed, examples_of_peers, [&] {
+    write_changes(folder.path(), changes);
+    folder.write_config(options);
+  });
 }
 
 void announce_changes(const RunFolder& folder, Round resumed) {

@@ -152,8 +152,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     log_info("run.resume: the run began with " + options.raw("data.first_clients") +
              " peers and goes on with " + options.raw("data.clients") +
              ", each with client.batch_size = " + options.raw("client.batch_size"));
-  if (setup.saves_by_time && !options.chosen("server.checkpoint_every") && can_resume(options))
-    keeper.add_extra_checkpoints();
+  if (!options.chosen("server.checkpoint_every") && can_resume(options)) keeper.add_extra_checkpoints();
   if (const auto epsilon = setup.spent ? keeper.epsilon() : std::nullopt) setup.spent(*epsilon);
   if (setup.opened && !is_repeated) setup.opened(keeper.folder());
   keeper.set_services(with_host_callbacks(std::move(driving.services), setup, keeper));

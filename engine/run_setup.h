@@ -68,8 +68,6 @@ struct RunSetup {
   Strategy* strategy = nullptr;
   std::vector<TensorSpec> extras{};
 
-  // False if the clients' states cannot follow a checkpoint outside the schedule.
-  bool saves_by_time = true;
   // Called before the first round. If the run is resumed, the folder holds its earlier rounds.
   std::function<void(const RunFolder&)> opened{};
   // Called with the total epsilon of the privacy ledger, before `opened` and before each noisy release.

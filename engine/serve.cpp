@@ -243,8 +243,7 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
   driving.services.saved = [&](Round version) {
     if (journal) journal->rest_on(version);
   };
-  // Clients keep the states to which a resumed server may return. Aggregators would not pass this on.
-  setup.saves_by_time = !has_aggregator_tree(options);
+  // Clients keep the states to which a resumed server may return.
   driving.services.announce = [&](Round version) -> std::uint64_t {
     if (!CheckpointSchedule(options).due(version)) driver.announce_checkpoint(version);
     return 0;

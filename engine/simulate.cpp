@@ -20,12 +20,16 @@ constexpr const char* kStoppedBySignal = "signal";
 void set_client_restorer(ClientStates& states, Driving& driving, const Options& options,
                          const RunFolder& folder, const VersionedModel& subject) {
   driving.restore_clients = [&, checkpoints = folder.checkpoint_dir()](const CheckpointReader& reader) {
-    restore_simulated_states(options, reader, checkpoints, subject.version(), states);
+    restore_simulated_states(options, *subject.model()->layout, reader, checkpoints, subject.version(),
+                             states);
   };
 }
 
-void set_client_saver(ClientStates& states, Driving& driving) {
-  driving.services.save_clients = [&states](CheckpointWriter& writer) { states.save(writer); };
+void set_client_saver(ClientStates& states, Driving& driving, std::function<void()> prepare) {
+  driving.services.save_clients = [&states, prepare = std::move(prepare)](CheckpointWriter& writer) {
+    prepare();
+    states.save(writer);
+  };
   driving.services.checkpoint_bytes = [&states] { return states.resident_bytes() + states.spilled_bytes(); };
 }
 
@@ -71,9 +75,10 @@ RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients,
     recorded = round.round;
     clients.begin_round();
   };
-  if (rules.has_loop_states || saves_client_state(options, true)) set_client_saver(states, driving);
-  if (rules.has_loop_states || clients_keep_state(options))
+  if (rules.has_loop_states || clients_keep_state(options)) {
+    set_client_saver(states, driving, [&] { clients.finish_training(); });
     set_client_restorer(states, driving, options, folder, *coordinator);
+  }
   driving.drive = [&](RunKeeper& keeper) -> std::string {
     if (keeper.end() != nullptr) return keeper.end();
     recorded = coordinator->version();
@@ -102,7 +107,7 @@ RunResult simulate(RunSetup& setup, RunFolder folder, VirtualPeers& peers, Clien
   driving.examples_of_peers = std::bind_front(&VirtualPeers::examples, &peers);
   if (states != nullptr) {
     driving.services.spilled_bytes = [&] { return states->spilled_bytes(); };
-    set_client_saver(*states, driving);
+    set_client_saver(*states, driving, [] {});
     set_client_restorer(*states, driving, setup.options, folder, coordinator);
   }
   driving.drive = [&](RunKeeper& keeper) -> std::string {

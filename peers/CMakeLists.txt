@@ -2,8 +2,9 @@ set(sources
   means/compressed_mean.cpp gossip/gaia_centre.cpp coordinator/meeting_point.cpp means/payload_mean.cpp coordinator/peer_coordinator.cpp
   coordinator/peer_checkpoints.cpp coordinator/synchronous_rounds.cpp coordinator/asynchronous_rounds.cpp gossip/peer_gossip.cpp peer_model.cpp
   peer_protocol.cpp coordinator/peer_recorder.cpp peer_registration.cpp gossip/public_copies.cpp means/shared_scaler_mean.cpp
-  coordinator/gossip_links.cpp coordinator/state_budget.cpp
+  coordinator/gossip_links.cpp coordinator/evaluation_budget.cpp
   gossip/edge_references.cpp gossip/update_scales.cpp stale_rounds.cpp peer_search.cpp peer_state.cpp changed_peers.cpp
+  flat_states.cpp
   means/gathered_residuals.cpp means/gradient_buckets.cpp means/stripes.cpp means/summed_mean.cpp
   elastic/earlier_rounds.cpp elastic/elastic_all_reduce.cpp elastic/leader.cpp
   elastic/member.cpp elastic/membership.cpp elastic/membership_host.cpp elastic/quorum.cpp

@@ -16,23 +16,6 @@
 #include "server/terms/model_round.h"
 
 namespace gossamer {
-namespace {
-
-// A trainer's state is vectors as long as the parameters (GradientExchange::end_round(), then moments),
-// and the number of steps if there are moments (LocalWork::keep_optimizer()).
-Result<std::monostate> restore_state(std::span<const float> kept, std::size_t parameters,
-                                     std::vector<FloatBuffer>& state) {
-  if (kept.size() % parameters > 1)
-    return malformed("a model with a state behind it that belongs to another model");
-  state.clear();
-  for (; !kept.empty(); kept = kept.subspan(state.back().size())) {
-    const auto part = kept.first(std::min(parameters, kept.size()));
-    state.emplace_back(part.begin(), part.end());
-  }
-  return std::monostate{};
-}
-
-}  // namespace
 
 PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout,
                            std::span<const ClientId> clients, bool exchanges_gradients)
@@ -41,14 +24,13 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       floats_(layout.size()),
       trained_floats_(layout.parameter_count()),
       frozen_floats_(layout.frozen().size()),
-      optimizer_floats_(optimizer_floats(options, layout)),
       population_(options.integer("data.clients")),
       rounds_(options.integer("run.rounds")),
       pace_(options),
       lockstep_(pace_.exchanges_together()),
       uniform_weights_(options.text("server.weighting") == "uniform"),
       exchanges_gradients_(exchanges_gradients),
-      keeps_state_(optimizer_floats_ > 0 ||
+      keeps_state_(optimizer_floats(options, layout) > 0 ||
                    (exchanges_gradients && has_update_compressor(options) && keeps_state(options))),
       is_elastic_(membership::min_peers(options) > 0),
       is_private_(is_private_run(options)),
@@ -334,61 +316,60 @@ void PeerProtocol::begin_peer(ClientId client, const Frame& model) {
 
 Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model, FloatBuffer& values) {
   Peer& peer = peers_.at(client);
-  const bool keeps_more = peer.mean || peer.repeatable_mean || peer.centre || copies_ || has_references_ ||
-                          keeps_state_ || search_;
-  values.resize(keeps_more ? std::max(floats_, model.payload.size() / sizeof(float)) : floats_);
-  const std::span<const float> more = std::span(values).subspan(floats_);
-  if (!more.empty() && more.size() < optimizer_floats_)
-    return malformed("a model without its optimizer's state");
-  const std::size_t of_trainer = exchanges_gradients_ || more.empty() ? more.size() : optimizer_floats_;
-  std::span<const float> kept = more.first(more.size() - of_trainer);
+  values.resize(std::max(floats_, model.payload.size() / sizeof(float)));
   auto restored = read_floats(model, values, search_ ? floats_ : values.size());
-  // After a change of the compressor, only the reference is there.
-  if (restored && kept.size() > (has_references_ ? floats_ : 0) && !peer.residual.empty()) {
-    if (kept.size() < 2 * floats_) return malformed("a model without the residual of its peer");
-    std::ranges::copy(kept.last(floats_), peer.residual.begin());
-    kept = kept.first(kept.size() - floats_);
+  auto split = restored ? split_peer_state(values, floats_) : restored.fault();
+  if (!split) return split.fault();
+  PeerVectors& kept = split.value();
+  peer.state.clear();
+  for (const auto& [name, vector] : kept) {
+    const bool is_of_trainer =
+        name == Kept::moments || name == Kept::steps || (exchanges_gradients_ && name != Kept::model);
+    if (keeps_state_ && is_of_trainer) peer.state[name].assign_range(vector);
   }
-  if (restored && search_ && model.header.round > 0) restored = search_->restore(kept);
-  if (restored && peer.mean) restored = peer.mean->restore(kept);
-  if (restored && peer.repeatable_mean) restored = peer.repeatable_mean->restore(kept);
-  if (restored && peer.centre) restored = peer.centre->begin(peer.completed, kept);
+  const bool was_gathered = kept.contains(Kept::gathered_residual);
+  const std::span<const float> residual = kept[was_gathered ? Kept::gathered_residual : Kept::residual];
+  if (!peer.residual.empty() && !residual.empty()) {
+    if (residual.size() != floats_) return malformed("a model without the residual of its peer");
+    std::ranges::copy(residual, peer.residual.begin());
+  }
+  if (search_ && model.header.round > 0) restored = search_->restore(kept[Kept::line_search]);
+  if (restored && peer.mean) restored = peer.mean->restore(residual);
+  if (peer.mean && was_gathered) peer.mean->treat_residual_as_gathered();
+  if (restored && peer.repeatable_mean) restored = peer.repeatable_mean->restore(residual);
+  if (restored && peer.centre) restored = peer.centre->begin(peer.completed, residual);
   if (restored && copies_)
-    restored = copies_->begin(client, std::span(values).first(floats_), kept, model.header.round);
+    restored = copies_->begin(client, kept[Kept::model], kept[Kept::public_copy], model.header.round);
   if (restored && has_references_) {
-    if (!kept.empty() && kept.size() != floats_)
-      return malformed("a model without a reference of its length");
-    peer.references.emplace(std::span(values).subspan(kept.size(), floats_), statistics_);
+    const std::span<const float> reference =
+        kept[kept.contains(Kept::reference) ? Kept::reference : Kept::model];
+    if (reference.size() != floats_) return malformed("a model without a reference of its length");
+    peer.references.emplace(reference, statistics_);
   }
-  if (restored && keeps_state_) restored = restore_state(more.last(of_trainer), trained_floats_, peer.state);
   values.resize(floats_);
   values.shrink_to_fit();
   return restored;
 }
 
-// Returns the state of a peer's exchange: its residual or its public copy.
-std::vector<std::span<const float>> PeerProtocol::exchange_state_of(ClientId client) const {
-  const Peer& peer = peers_.at(client);
-  if (peer.mean) return {peer.mean->left_out()};
-  if (peer.repeatable_mean) return {peer.repeatable_mean->residual()};
-  if (peer.centre && lockstep_) return {peer.centre->residual()};
-  auto kept = copies_ ? copies_->kept(client) : std::vector<std::span<const float>>{};
-  if (!peer.residual.empty()) kept.emplace_back(peer.residual);
-  return kept;
-}
-
 void PeerProtocol::report_state(ClientId client, bool is_whole) {
   const Peer& peer = peers_.at(client);
   SharedFloats shown = peer.model.share();
-  const bool keeps_search = search_ && client == PeerSearch::peer_that_reports_state(population_);
-  if (const auto kept = exchange_state_of(client);
-      is_whole && (!kept.empty() || keeps_state_ || keeps_search)) {
-    FloatBuffer all(shown.values.begin(), shown.values.end());
-    for (const auto part : kept) all.insert(all.end(), part.begin(), part.end());
-    for (const FloatBuffer& part : peer.state) all.insert(all.end(), part.begin(), part.end());
-    if (peer.state.empty()) all.insert(all.end(), optimizer_floats_, 0.0F);  // no optimizer state yet
-    if (keeps_search) search_->append_state(all);
-    shown = SharedFloats::of(std::move(all));
+  if (is_whole) {
+    PeerVectors all = views_of(peer.state);
+    FloatBuffer made;
+    if (peer.mean) all[Kept::residual] = peer.mean->left_out();
+    if (peer.repeatable_mean) all[Kept::residual] = peer.repeatable_mean->residual();
+    if (peer.centre && lockstep_) all[Kept::residual] = peer.centre->residual();
+    if (!peer.residual.empty()) all[Kept::residual] = peer.residual;
+    if (copies_) {
+      for (const std::span<const float> part : copies_->kept(client)) made.append_range(part);
+      all[Kept::public_copy] = made;
+    } else if (search_ && client == PeerSearch::peer_that_reports_state(population_)) {
+      search_->append_state(made);
+      all[Kept::line_search] = made;
+    }
+    all[Kept::model] = shown.values;
+    if (all.size() > 1) shown = SharedFloats::of(join_peer_state(all));
   }
   Frame state = encode_state(run_id_, client, peer.completed, shown);
   if (!is_whole) mark_model_only(state.header);

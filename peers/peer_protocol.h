@@ -13,6 +13,7 @@
 #include <variant>
 #include <vector>
 
+#include "client/trainers/training_state.h"
 #include "comms/peer_codec.h"
 #include "comms/peer_pace.h"
 #include "comms/topologies/topology.h"
@@ -39,7 +40,7 @@ class PeerProtocol {
     ClientId client;
     Round round;
     SharedFloats model;
-    std::vector<FloatBuffer>* state;        // the trainer's state; null if the trainer is stateless
+    TrainingState* state;                   // the trainer's state; null if the trainer is stateless
     std::vector<Compressed> teachers{};     // the neighbours' models, for codistillation
     std::function<bool(double)> is_late{};  // for the driver to set: TrainTask::is_late
     Round model_round = 0;                  // TrainTask::model_round
@@ -105,20 +106,20 @@ class PeerProtocol {
 
   // Return the trainer's state, and the mean if updates are compressed, for topology.min_peers. With that
   // setting the recorder's model also replaces a peer's, and options and layout must outlive this object.
-  std::vector<FloatBuffer>& state_of(ClientId client) { return peers_.at(client).state; }
+  TrainingState& state_of(ClientId client) { return peers_.at(client).state; }
   RepeatableMean* repeatable_mean(ClientId client) const { return peers_.at(client).repeatable_mean.get(); }
 
  private:
   struct Peer {
     PeerModel model;
-    std::vector<FloatBuffer> state;                   // the trainer's state
+    TrainingState state;                              // the trainer's state
     std::unique_ptr<CompressedMean> mean;             // set if compressed updates are summed
     std::unique_ptr<RepeatableMean> repeatable_mean;  // replaces `mean` if the group can change
     std::optional<GaiaCentre> centre;
     std::optional<StaleRounds> stale;  // set if the peer trains ahead of its all-reduces
     // With `stale`: the trainer's state after each round that is not yet summed, followed by its current
     // state.
-    std::deque<std::vector<FloatBuffer>> later_states;
+    std::deque<TrainingState> later_states;
     std::optional<EdgeReferences> references;  // set for asynchronous gossip of differences
     Compressed asked;                          // with `references`: the message that awaits its answer
     // The peer's private model minus the shared model, if it trains from the shared one. Otherwise empty.
@@ -163,7 +164,6 @@ class PeerProtocol {
   void continue_search(ClientId client, ExchangeBytes exchanged);
   bool has_ended_search() const;
   void complete_round(ClientId client, ExchangeBytes exchanged = {});
-  std::vector<std::span<const float>> exchange_state_of(ClientId client) const;
   void report_state(ClientId client, bool is_whole);
 
   // Gossip, in peer_gossip.cpp.
@@ -190,7 +190,7 @@ class PeerProtocol {
   void drop_share(const PeerShare& share, const std::string& reason);
 
   const std::uint64_t run_id_, seed_;
-  const std::size_t floats_, trained_floats_, frozen_floats_, optimizer_floats_;
+  const std::size_t floats_, trained_floats_, frozen_floats_;
   const std::int64_t population_;
   const Round rounds_;
   const PeerPace pace_;

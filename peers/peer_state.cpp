@@ -1,9 +1,11 @@
 #include "peers/peer_state.h"
 
 #include <algorithm>
+#include <cmath>
+#include <ranges>
+#include <utility>
 
 #include "client/descriptions.h"
-#include "client/trainers/exchange/gradient_parts.h"
 #include "client/trainers/rules/training_rules.h"
 #include "compression/model_codec.h"
 #include "compression/state_migration.h"
@@ -12,6 +14,8 @@
 #include "core/settings/kept_momentum.h"
 #include "core/settings/line_search.h"
 #include "core/settings/sync_kind.h"
+#include "core/text/parsing.h"
+#include "peers/flat_states.h"
 #include "peers/gossip/gaia_centre.h"
 #include "peers/means/compressed_mean.h"
 #include "peers/means/gathered_residuals.h"
@@ -20,11 +24,13 @@
 namespace gossamer {
 namespace {
 
+constexpr std::size_t kVectorHead = 3, kLengthBase = std::size_t{1} << 24U;
+
 // Returns the most floats of the stored residuals of gradients, in any format.
 std::size_t most_gradient_memory(const Options& options, const ParameterLayout& layout) {
-  const std::size_t floats = std::max(gathered_residuals(options, layout.tensors(), {}, true).floats,
-                                      1 + up_compressors().make(options, layout)->state_floats());
-  return padded_memory(floats, layout.parameter_count());
+  return std::max(gathered_residuals(options, layout.tensors(), {}, true).floats,
+                  up_compressors().make(options, layout)->state_floats()) +
+         layout.parameter_count();
 }
 
 std::size_t most_exchange_floats(const Options& options, const ParameterLayout& layout) {
@@ -63,6 +69,72 @@ FloatBuffer residual_for_new_peer_count(const Options& options, const ParameterL
 
 }  // namespace
 
+FloatBuffer join_peer_state(const PeerVectors& vectors) {
+  FloatBuffer all;
+  std::size_t floats = 0;
+  for (const auto& [name, values] : vectors) floats += kVectorHead + values.size();
+  all.reserve(floats);
+  for (const auto& [name, values] : vectors) {
+    for (const std::size_t digit :
+         {std::size_t{std::to_underlying(name)}, values.size() / kLengthBase, values.size() % kLengthBase}) {
+      if (name != Kept::model && !values.empty()) all.push_back(static_cast<float>(digit));
+    }
+    all.append_range(values);
+  }
+  return all;
+}
+
+Result<PeerVectors> split_peer_state(std::span<const float> state, std::size_t model_floats) {
+  if (state.size() < model_floats) return malformed("a state that is shorter than the model");
+  PeerVectors vectors{{Kept::model, state.first(model_floats)}};
+  const auto is_digit = [](float value) {
+    return value >= 0 && value < kLengthBase && value == std::floor(value);
+  };
+  for (state = state.subspan(model_floats); !state.empty();) {
+    if (state.size() < kVectorHead || !std::ranges::all_of(state.first(kVectorHead), is_digit)) break;
+    const auto name = static_cast<std::size_t>(state[0]);
+    const std::size_t floats =
+        static_cast<std::size_t>(state[1]) * kLengthBase + static_cast<std::size_t>(state[2]);
+    if (name >= kKeptNames.size() || floats > state.size() - kVectorHead ||
+        !vectors.try_emplace(static_cast<Kept>(name), state.subspan(kVectorHead, floats)).second)
+      break;
+    state = state.subspan(kVectorHead + floats);
+  }
+  if (!state.empty()) return malformed("a model with an invalid state behind it");
+  return vectors;
+}
+
+void save_peer_state(CheckpointWriter& writer, ClientId peer, const PeerVectors& vectors) {
+  for (const auto& [name, values] : vectors)
+    writer.add_floats(
+        "peer " + std::to_string(peer) + ' ' + std::string(kKeptNames[std::to_underlying(name)]), values);
+}
+
+StoredPeers read_peer_states(const CheckpointReader& reader, const Options& options,
+                             const ParameterLayout& layout) {
+  constexpr std::string_view kStart = "peer ";
+  StoredPeers peers;
+  std::map<ClientId, FloatBuffer> flat;
+  for (const std::string_view section : reader.names()) {
+    if (!section.starts_with(kStart)) continue;
+    const std::size_t gap = section.find(' ', kStart.size());
+    const auto peer = parse_number<ClientId>(section.substr(kStart.size(), gap - kStart.size()));
+    if (peer && gap == std::string_view::npos) flat[*peer] = reader.read_floats(section);
+    if (const auto* const name = std::ranges::find(kKeptNames, section.substr(gap + 1));
+        peer && name != kKeptNames.end())
+      peers[*peer][static_cast<Kept>(name - kKeptNames.begin())] = reader.read_floats(section);
+  }
+  for (auto& [peer, values] : flat)
+    peers[peer] = name_flat_state(std::exchange(values, {}), options, layout, std::ssize(flat));
+  for (auto& [peer, state] : peers) {
+    if (state[Kept::model].size() != layout.size())
+      throw FileError("checkpoint: peer " + std::to_string(peer) + " has " +
+                      std::to_string(state[Kept::model].size()) + " floats, this model has " +
+                      std::to_string(layout.size()));
+  }
+  return peers;
+}
+
 std::size_t optimizer_floats(const Options& options, const ParameterLayout& layout) {
   if (!keeps_momentum(options)) return 0;
   // A user's own training loop stores its optimizer itself.
@@ -72,7 +144,8 @@ std::size_t optimizer_floats(const Options& options, const ParameterLayout& layo
 }
 
 std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout) {
-  return layout.size() + most_exchange_floats(options, layout) + optimizer_floats(options, layout);
+  const std::size_t more = most_exchange_floats(options, layout) + optimizer_floats(options, layout);
+  return layout.size() + more + (more > 0 ? kKeptNames.size() * kVectorHead : 0);
 }
 
 bool peers_show_more(const Options& options) {
@@ -82,37 +155,39 @@ bool peers_show_more(const Options& options) {
                                                                     : keeps_state(options);
 }
 
-FloatBuffer state_for_new_peer_count(const Options& options, const ParameterLayout& layout,
-                                     const std::vector<std::span<const float>>& states) {
-  FloatBuffer state(states.back().begin(), states.back().end());
-  if (has_line_search(options)) return state;  // only the last peer's state has the line search
-  const std::size_t optimizer = optimizer_floats(options, layout);
-  if (state.size() < layout.size() + optimizer ||
-      std::ranges::any_of(states, [&](const auto& one) { return one.size() != state.size(); }))
-    throw FileError("checkpoint: the states of its peers differ in length");
-  const std::size_t moments = state.size() - optimizer;
+TrainingState state_for_new_peer_count(const Options& options, const ParameterLayout& layout,
+                                       const StoredPeers& states) {
+  TrainingState merged = states.rbegin()->second;
+  if (has_line_search(options)) return merged;  // only the last peer's state has the line search
   const auto before = static_cast<int>(states.size()),
              now = static_cast<int>(options.integer("data.clients"));
-  // Merge the states. Peers that exchange gradients share one optimizer, each value of which is equal at all
-  // peers, 0 at all but one, or (momentum correction) a per-peer estimate; so average its non-zero copies.
-  // Their residuals are parts of one sum, which is divided among the new peers.
+  // Peers that exchange gradients share one optimizer, each value of which is equal at all peers, 0 at all
+  // but one, or (momentum correction) a per-peer estimate; so average its non-zero copies. Their residuals
+  // are parts of one sum, which is divided among the new peers.
   const bool together = rules_of_algorithm(options).traits.exchanges_gradients;
-  for (std::size_t i = layout.size(); i < state.size(); ++i) {
-    if (state[i] == kShortPartsMark || state[i] == kBucketsMark) continue;
-    double sum = 0;
-    int holders = 0;
-    for (const std::span<const float> one : states) {
-      sum += one[i];
-      holders += one[i] != 0 ? 1 : 0;
+  for (auto& [name, values] : merged | std::views::drop(1)) {
+    std::vector<std::span<const float>> copies;
+    for (const auto& [peer, state] : states) {
+      if (state.contains(name) && copies.emplace_back(state.at(name)).size() != values.size())
+        throw FileError("checkpoint: the states of its peers differ in length");
     }
-    state[i] = static_cast<float>(sum / (!together ? before : i < moments ? now : std::max(holders, 1)));
+    const bool is_of_optimizer = name == Kept::moments || name == Kept::steps;
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      double sum = 0;
+      int holders = 0;
+      for (const std::span<const float> one : copies) {
+        sum += one[i];
+        holders += one[i] != 0 ? 1 : 0;
+      }
+      values[i] = static_cast<float>(sum / (!together         ? before
+                                            : is_of_optimizer ? std::max(holders, 1)
+                                                              : now));
+    }
   }
-  if (together || !keeps_state(options)) return state;
-  const auto begin = state.begin() + static_cast<std::ptrdiff_t>(layout.size());
-  const auto end = state.begin() + static_cast<std::ptrdiff_t>(moments);
-  const FloatBuffer residual = residual_for_new_peer_count(options, layout, {begin, end}, before, now);
-  state.insert(state.erase(begin, end), residual.begin(), residual.end());
-  return state;
+  if (together || !keeps_state(options)) return merged;
+  merged[Kept::residual].append_range(std::exchange(merged[Kept::gathered_residual], {}));
+  merged[Kept::residual] = residual_for_new_peer_count(options, layout, merged[Kept::residual], before, now);
+  return merged;
 }
 
 }  // namespace gossamer

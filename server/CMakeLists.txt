@@ -23,7 +23,7 @@ gossamer_library(gossamer_server
     driver/status_board.cpp tree/tree_coordinator.cpp coordinator.cpp
     keeper/privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
     keeper/time_book.cpp keeper/straggler_watch.cpp keeper/run_checkpoints.cpp
-    keeper/best_round.cpp keeper/changed_keys.cpp driver/site_wait.cpp staleness/stale_statistics.cpp
+    keeper/best_files.cpp keeper/best_round.cpp keeper/changed_keys.cpp driver/site_wait.cpp staleness/stale_statistics.cpp
     driver/client_actions.cpp driver/client_events.cpp driver/connections.cpp driver/journaled_run.cpp
     driver/local_queue.cpp driver/remote_states.cpp driver/farewell.cpp shards/shard_relay.cpp driver/transport_driver.cpp
     optimizers/search_directions.cpp optimizers/step_search.cpp optimizers/line_search.cpp

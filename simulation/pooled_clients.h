@@ -32,6 +32,9 @@ class PooledClients final : public SimulatedClients {
   void forget(Work work) override { training_[work] = {}; }
   void go_on(Work work, const FrameHeader& model) override;
   void wait(Work work) override;
+  void finish_training() override {
+    while (!borrowed_.empty()) return_state(borrowed_.front());
+  }
 
  private:
   struct TrainedWork {

@@ -32,6 +32,8 @@ class SimulatedClients : public VirtualClients {
   void arrived(Work work) final;
 
   ClientStates& states() noexcept { return states_; }
+  // Waits for the clients that train on after their answers, so that states() can be read.
+  virtual void finish_training() {}
   // Returns whether any state has changed since the last begin_round().
   bool has_changed() const noexcept { return has_changed_; }
   void begin_round() noexcept { has_changed_ = false; }

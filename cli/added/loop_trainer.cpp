@@ -73,7 +73,7 @@ class LoopTrainer final : public LocalTrainer {
     Work work = make_work(task, update.info.samples);
     TensorMap state;
     if (keeps_state_) {
-      state = from_bytes("a client's state", loop_state({*task.state, {}}));
+      state = from_bytes("a client's state", loop_state(*task.state));
       work.state_ = &state;
     }
     try {
@@ -83,11 +83,7 @@ class LoopTrainer final : public LocalTrainer {
     }
     write_model_delta(global, update.values);
     if (work.samples > 0) update.info.samples = work.samples;
-    if (keeps_state_) {
-      ClientState kept;
-      set_loop_state(kept, to_bytes(state));
-      *task.state = std::move(kept.training);
-    }
+    if (keeps_state_) set_loop_state(*task.state, to_bytes(state));
     warn_of_ignored_steps(work);
     if (!is_private_run(options_))
       set_named_metrics(update.info.notes, to_named_metrics(work.metrics, update.info.weight));

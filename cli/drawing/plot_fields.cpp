@@ -181,6 +181,12 @@ std::string PlottedRun::metric_field() const {
       return kOwnOfTraining + own->first;
   }
   if (name == "train_loss") return "train_loss";
+  if (name == "auc" &&
+      std::ranges::any_of(
+          rounds,
+          [](const RoundMetrics& round) { return !round.measures.auc && round.measures.mean_site_auc; }) &&
+      !rounds.back().measures.auc)
+    return "test_mean_site_auc";
   if (name != "accuracy" && find_metric(name) != nullptr) return "test_" + name;
   return is_regression() ? "test_r2" : "test_accuracy";
 }

@@ -11,6 +11,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
+#include "datasets/data_options.h"
 #include "datasets/preparation/data_description.h"
 #include "datasets/tables/feature_columns.h"
 #include "engine/coordinators.h"
@@ -113,8 +114,12 @@ void check_own_settings(const Options& given) {
   }
 }
 
+std::string absolute_data_path(const Options& options) {
+  return std::filesystem::absolute(data_path(options, options.text("data.dataset"))).lexically_normal();
+}
+
 SiteData data_of_site(const Federation& site, const Options& given, const RunDescription& run) {
-  return {columns_read_by(site), doubts_about_table(site, given, run)};
+  return {columns_read_by(site), doubts_about_table(site, given, run), absolute_data_path(site.options)};
 }
 
 std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::optional<RunDescription>& run) {

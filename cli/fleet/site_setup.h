@@ -20,4 +20,6 @@ std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::opti
 // Returns the columns and table warnings for Site::admit(). `given` are the site's own settings.
 SiteData data_of_site(const Federation& site, const Options& given, const RunDescription& run);
 
+std::string absolute_data_path(const Options& options);
+
 }  // namespace gossamer

@@ -4,6 +4,7 @@
 
 #include "comms/codec.h"
 #include "comms/messages/final_model.h"
+#include "core/settings/site_ledger.h"
 #include "core/settings/split_learning.h"
 #include "core/settings/sync_kind.h"
 
@@ -30,8 +31,16 @@ AnswerBook::AnswerBook(const Options& options)
     : lockstep_(in_lockstep(options)),
       charges_at_once_(is_split_learning(options) || options.given("client.state_dir")) {
   const PrivacyPlan plan = privacy_plan(options);
-  if (plan.target_epsilon && (plan.placement == Placement::client || plan.placement == Placement::example))
-    ledger_.emplace(options, CountingPlan{});
+  const bool is_site =
+      options.schema().find(kLedgerDirKey) != nullptr && !options.text(kLedgerDirKey).empty();
+  if (is_site) updates_left_ = options.integer(kUpdatesLeftKey);
+  if (plan.placement == Placement::client || plan.placement == Placement::example) {
+    if (plan.target_epsilon || is_site) ledger_.emplace(options, CountingPlan{});
+  } else if (plan.placement == Placement::central && is_site) {
+    Options unlimited = options;  // the server keeps to the run's target, and counts a repeated round once
+    unlimited.set("privacy.target_epsilon", "inf");
+    ledger_.emplace(unlimited, CountingPlan{});
+  }
 }
 
 std::shared_ptr<const Parcel> AnswerBook::find(const Parcel& request) const {
@@ -85,6 +94,8 @@ bool AnswerBook::begin_update(ClientId client, Round round) {
   // Cached answers to phases may depend on the state that this training changes.
   std::erase_if(phases_,
                 [&](const auto& kept) { return kept.first.first == client || kept.second.round != round; });
+  if (updates_left_ == 0) return false;
+  --updates_left_;
   if (!ledger_) return true;
   if (!state_dir_.empty() && !folders_.contains(client)) {
     SumFolder folder(state_dir_, client, 0, "private");

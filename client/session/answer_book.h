@@ -66,6 +66,7 @@ class AnswerBook {
   // Split learning releases during training, and a folder that the user gave counts each noisy step.
   bool charges_at_once_;
   std::optional<PrivacyLedger> ledger_;
+  std::int64_t updates_left_ = -1;  // of the site's budget over all runs; negative: no limit
   std::filesystem::path state_dir_;
   std::map<ClientId, SumFolder> folders_;
   std::map<ClientId, std::string> unstored_;                            // a line of the ledger per client

@@ -8,6 +8,7 @@
 #include "core/logging.h"
 #include "core/settings/agreed_digest.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/site_ledger.h"
 #include "core/settings/sync_kind.h"
 #include "core/system/memory.h"
 #include "core/system/processors.h"
@@ -24,7 +25,7 @@ ClientHost::ClientHost(const Options& options, Journey& journey, HostedData data
       processors_(usable_threads()),
       memory_bytes_(usable_memory()),
       answers_(options),
-      states_(options, journey.keeps_state()),
+      states_(options, journey.layout(), journey.keeps_state()),
       turns_(takes_turns(options) ? std::make_shared<TurnGuard>(options) : nullptr),
       stopwatch_(options) {}
 
@@ -106,9 +107,10 @@ bool ClientHost::stays() const {
 
 void ClientHost::prepare_for_restarts() {
   states_.prepare_for_restarts();
-  answers_.store_in(options_.text("client.state_dir"));
+  answers_.store_in(ledger_dir_of(options_));
   if (turns_) turns_->store_in(options_.text("client.state_dir"));
-  if (SiteSums* const sums = journey_.sums()) sums->store_in(options_.text("client.state_dir"));
+  if (SiteSums* const sums = journey_.sums())
+    sums->store_in(options_.text("client.state_dir"), ledger_dir_of(options_));
 }
 
 Hello ClientHost::hello_of(ClientId client) const {

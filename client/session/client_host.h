@@ -29,7 +29,7 @@ struct HostedData {
 // has no network; ClientSession adds one for clients outside the coordinator's process. Not thread-safe.
 class ClientHost {
  public:
-  // `options` and `journey` outlive the host. Throws like StateKeeper's constructor.
+  // `options` and `journey` outlive the host.
   ClientHost(const Options& options, Journey& journey, HostedData data = {});
 
   // Call the Journey's methods with the client's state. A repeated request gets the same bytes again. If the

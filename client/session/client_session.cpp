@@ -48,7 +48,7 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
   // Not needed under mpirun (no endpoint), since there no client outlives its coordinator.
   if (!transport.endpoint().empty()) host_.prepare_for_restarts();
   // An mpirun job rolls back as a whole, and repeats the sums and turns since its checkpoint: store none.
-  if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->store_in({});
+  if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->store_in({}, {});
   if (host.turns() != nullptr && takes_folders_) host.turns()->store_in({});
 }
 
@@ -299,7 +299,8 @@ void ClientSession::send_frames_to_shard(ClientId client, Rank shard) {
 
 void ClientSession::leave_after_fault(ClientId client, const Fault& fault, bool comes_back) {
   log_error(fault.reason);
-  send(encode_text(FrameType::leave, 0, client, fault.reason));
+  const bool withholds = fault.code == FailureCode::raised && !transport_.endpoint().empty();
+  send(encode_text(FrameType::leave, 0, client, withholds ? kWithheldReason : fault.reason));
   if (comes_back) return handshake_.start_anew(client);
   remove(client);
 }

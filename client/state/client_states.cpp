@@ -1,26 +1,22 @@
 #include "client/state/client_states.h"
 
 #include <cmath>
+#include <functional>
+#include <ranges>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "client/state/saved_states.h"
+#include "client/state/numbered_states.h"
 
 namespace gossamer {
 namespace {
 
-std::string vector_name(ClientId client, std::size_t index) {
-  return "client " + std::to_string(client) + ' ' + std::to_string(index);
+std::string vector_name(ClientId client, std::string_view name) {
+  return "client " + std::to_string(client) + ' ' + std::string(name);
 }
-
-std::string residual_name(ClientId client) { return "client " + std::to_string(client) + " residual"; }
 
 }  // namespace
-
-bool saves_client_state(const Options& options, bool /*in_one_process*/) {
-  return clients_keep_state(options) && options.text("sync.pull") == "with_work";
-}
 
 std::uint64_t client_state_budget(const Options& options) {
   const double megabytes = options.real("run.client_state_mb");
@@ -40,7 +36,7 @@ TrainingState ClientStates::copy_training(ClientId client) const {
   const auto found = entries_.find(client);
   if (found == entries_.end()) return {};
   if (found->second.place != Place::spilled) return found->second.state.training;
-  const bool has_only_residual = spill_->lengths(client).size() == 1;
+  const bool has_only_residual = spill_->lengths(client).front().first == Kept::residual;
   return has_only_residual ? TrainingState() : spill_->read(client).training;
 }
 
@@ -94,26 +90,18 @@ void ClientStates::keep_to_the_budget() {
 
 void ClientStates::save(CheckpointWriter& writer) const {
   std::vector<ClientId> ids;
-  std::vector<std::uint64_t> counts;
   for (const auto& [client, entry] : entries_) {
-    const bool spilled = entry.place == Place::spilled;
-    const std::size_t vectors = spilled ? spill_->lengths(client).size() - 1 : entry.state.training.size();
     ids.push_back(client);
-    counts.push_back(vectors);
-    const auto add = [&, id = client](std::string name, std::size_t index, const FloatBuffer& values) {
-      if (!spilled) return writer.add_floats(std::move(name), values);
-      writer.add_stream(std::move(name), spill_->lengths(id)[index] * sizeof(float),
-                        [this, id, index](const auto& sink) { spill_->stream(id, index, sink); });
-    };
-    const FloatBuffer none;
-    for (std::size_t i = 0; i < vectors; ++i)
-      add(vector_name(client, i), i, spilled ? none : entry.state.training[i]);
-    const std::size_t residual = spilled ? spill_->lengths(client).back() : entry.state.compression.size();
-    if (residual > 0) add(residual_name(client), vectors, entry.state.compression);
+    const auto section = [&](Kept name) { return vector_name(client, kKeptNames[std::to_underlying(name)]); };
+    entry.state.for_each_vector(
+        [&](Kept name, const FloatBuffer& values) { writer.add_floats(section(name), values); });
+    for (std::size_t i = 0; entry.place == Place::spilled && i < spill_->lengths(client).size(); ++i) {
+      const auto [name, floats] = spill_->lengths(client)[i];
+      writer.add_stream(section(name), floats * sizeof(float),
+                        [this, client, i](const auto& sink) { spill_->stream(client, i, sink); });
+    }
   }
   writer.add_text("clients", {reinterpret_cast<const char*>(ids.data()), ids.size() * sizeof(ClientId)});
-  writer.add_text("client vectors",
-                  {reinterpret_cast<const char*>(counts.data()), counts.size() * sizeof(std::uint64_t)});
 }
 
 void ClientStates::drop_file() {
@@ -122,24 +110,21 @@ void ClientStates::drop_file() {
   std::erase_if(entries_, [](const auto& entry) { return entry.second.place == Place::spilled; });
 }
 
-void ClientStates::load(const CheckpointReader& reader) {
+void ClientStates::load(const CheckpointReader& reader, const Options& options,
+                        const ParameterLayout& layout) {
   drop_file();
   entries_.clear();
   recent_.clear();
   resident_ = 0;
-  const auto ids = reader.array<ClientId>("clients");
-  const auto counts = reader.array<std::uint64_t>("client vectors");
-  const auto take = [&](const std::string& name) {
-    const auto values = reader.floats(name);
-    FloatBuffer taken(values.begin(), values.end());
-    reader.forget(name);
-    return taken;
-  };
-  for (std::size_t k = 0; k < ids.size() && k < counts.size(); ++k) {
+  if (reader.has(kVectorCountsSection))
+    return read_numbered_states(reader, options, layout, std::bind_front(&ClientStates::put, this));
+  for (const ClientId client : reader.array<ClientId>("clients")) {
     ClientState state;
-    for (std::uint64_t i = 0; i < counts[k]; ++i) state.training.push_back(take(vector_name(ids[k], i)));
-    if (reader.has(residual_name(ids[k]))) state.compression = take(residual_name(ids[k]));
-    put(ids[k], std::move(state));
+    for (const auto [number, name] : std::views::enumerate(kKeptNames)) {
+      if (const std::string section = vector_name(client, name); reader.has(section))
+        state.vector(static_cast<Kept>(number)) = reader.read_floats(section);
+    }
+    put(client, std::move(state));
   }
 }
 

@@ -11,14 +11,10 @@
 #include "client/state/client_state.h"
 #include "client/state/state_spill.h"
 #include "core/checkpoint.h"
+#include "core/layout.h"
 #include "core/options.h"
 
 namespace gossamer {
-
-// Whether clients keep a state that checkpoints can hold, in a simulation and under mpirun alike. If they
-// exchange on request, they are in the middle of their training at any time, and the clients of a resumed run
-// start at the centre again.
-bool saves_client_state(const Options& options, bool in_one_process);
 
 // run.client_state_mb in bytes.
 std::uint64_t client_state_budget(const Options& options);
@@ -46,10 +42,12 @@ class ClientStates {
   ClientState& borrow(ClientId client);
   void release(ClientId client);
 
-  // Sections "client <id> <index>" and "client <id> residual"; what is in the file is read when the
-  // checkpoint is written, to which moment the states stay as they are. load() replaces what is held.
+  // Sections "client <id> <name>"; what is in the file is read when the checkpoint is written, to which
+  // moment the states stay as they are.
   void save(CheckpointWriter& writer) const;
-  void load(const CheckpointReader& reader);
+  // Replaces what is held. The checkpoint is of a run with these options and this layout, and may be of any
+  // release. Throws FileError.
+  void load(const CheckpointReader& reader, const Options& options, const ParameterLayout& layout);
 
   // For the end of a run: gives back the file's room on the disk; what was in it is lost.
   void drop_file();

@@ -19,16 +19,19 @@ void save_rank_states(const std::filesystem::path& folder, Round round, std::spa
                       const ClientStates& states);
 
 // Restores the states of `clients`. Returns the clients that no file of the round covers. Throws FileError.
-std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round round,
+std::vector<ClientId> restore_states(const Options& options, const ParameterLayout& layout,
+                                     const std::filesystem::path& folder, Round round,
                                      std::span<const ClientId> clients, ClientStates& states);
 
 // Loads the states that the `checkpoint` of this round has, or its ranks' files. Returns their clients.
-std::vector<ClientId> load_all_states(const Options& options, const CheckpointReader& checkpoint,
-                                      const std::filesystem::path& folder, Round round, ClientStates& states);
+std::vector<ClientId> load_all_states(const Options& options, const ParameterLayout& layout,
+                                      const CheckpointReader& checkpoint, const std::filesystem::path& folder,
+                                      Round round, ClientStates& states);
 
 // Restores all clients of a simulation, whose coordinator has read `checkpoint`. Warns of lost states.
-void restore_simulated_states(const Options& options, const CheckpointReader& checkpoint,
-                              const std::filesystem::path& folder, Round round, ClientStates& states);
+void restore_simulated_states(const Options& options, const ParameterLayout& layout,
+                              const CheckpointReader& checkpoint, const std::filesystem::path& folder,
+                              Round round, ClientStates& states);
 
 // Warns that `client` and `others` more clients continue a run without their earlier states.
 void warn_of_lost_states(const Options& options, ClientId client, std::size_t others);

@@ -38,12 +38,6 @@ Round holding_at(const std::vector<Round>& rounds, Round point) {
   return found == rounds.end() ? 0 : *found;
 }
 
-ClientState state_in(const CheckpointReader& reader, ClientId client) {
-  ClientStates one;
-  one.load(reader);
-  return one.copy(client);
-}
-
 }  // namespace
 
 std::vector<Round> return_points(const CheckpointSchedule& schedule, Round rounds_per_version, Round round) {
@@ -60,7 +54,8 @@ StateFolder::StateFolder(const Options& options, std::filesystem::path folder)
     : StateFolder(options, std::move(folder), 1) {}
 
 StateFolder::StateFolder(const Options& options, std::filesystem::path folder, Round rounds_per_version)
-    : folder_(std::move(folder)),
+    : options_(options),
+      folder_(std::move(folder)),
       run_(options.digest()),
       schedule_(options),
       rounds_per_version_(rounds_per_version) {}
@@ -128,7 +123,8 @@ void StateFolder::save(ClientId client, Round round, const ClientState& state) c
   for (const Round old : going) remove_checkpoint(folder, old);
 }
 
-std::optional<ClientState> StateFolder::before(Round round, ClientId client) const {
+std::optional<ClientState> StateFolder::before(Round round, ClientId client,
+                                               const ParameterLayout& layout) const {
   const std::filesystem::path folder = folder_of(client);
   const std::vector<Round> stored = checkpoint_rounds(folder);
   const Round earlier = holding_at(stored, round - 1);
@@ -147,7 +143,11 @@ std::optional<ClientState> StateFolder::before(Round round, ClientId client) con
     if (saved > wanted) continue;
     try {
       const CheckpointReader reader(checkpoint_path(folder, saved));
-      if (reader.pod<std::uint64_t>("run") == run_) return state_in(reader, client);
+      if (reader.pod<std::uint64_t>("run") == run_) {
+        ClientStates one;
+        one.load(reader, options_, layout);
+        return std::move(one.borrow(client));
+      }
       log_warning("client.state_dir: " + folder.string() +
                   " belongs to a run with another configuration; its states are not used");
       return std::nullopt;
@@ -157,11 +157,6 @@ std::optional<ClientState> StateFolder::before(Round round, ClientId client) con
     }
   }
   return std::nullopt;
-}
-
-void StateFolder::remove(ClientId client) const {
-  std::error_code ignored;
-  std::filesystem::remove_all(folder_of(client), ignored);
 }
 
 std::filesystem::path StateFolder::folder_of(ClientId client) const {

@@ -9,6 +9,7 @@
 
 #include "client/state/client_state.h"
 #include "core/checkpoint_schedule.h"
+#include "core/layout.h"
 #include "core/options.h"
 #include "core/types.h"
 
@@ -45,13 +46,12 @@ class StateFolder {
   // What the client kept before it worked on `round`: of the newest file of an earlier round. None where
   // there is none; one that cannot be read is logged as a warning and passed over. If that file has been
   // deleted, it warns and returns the oldest later state.
-  std::optional<ClientState> before(Round round, ClientId client) const;
-  // Removes all files of the client, if it can.
-  void remove(ClientId client) const;
+  std::optional<ClientState> before(Round round, ClientId client, const ParameterLayout& layout) const;
 
  private:
   std::filesystem::path folder_of(ClientId client) const;
 
+  Options options_;
   std::filesystem::path folder_;
   std::uint64_t run_;
   CheckpointSchedule schedule_;

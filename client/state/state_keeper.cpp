@@ -33,25 +33,17 @@ Round client_rounds_per_version(const Options& options) {
 
 }  // namespace
 
-StateKeeper::StateKeeper(const Options& options, bool keeps_state)
+StateKeeper::StateKeeper(const Options& options, const ParameterLayout& layout, bool keeps_state)
     : options_(options),
+      layout_(layout),
       keeps_state_(keeps_state),
-      in_checkpoints_((keeps_state || gossamer::keeps_state(options)) && !pulls_on_request(options)),
+      in_checkpoints_(keeps_state || gossamer::keeps_state(options)),
       schedule_(options),
       rounds_per_version_(client_rounds_per_version(options)) {
   const std::string& folder = options.text("client.state_dir");
   if (folder.empty()) return;
-  if (!options.given("client.state_dir")) {
-    if (keeps_state && !pulls_on_request(options)) folder_.emplace(options, folder, rounds_per_version_);
-    return;
-  }
-  if (pulls_on_request(options))
-    throw ConfigError(
-        "client.state_dir = " + folder +
-        ": with sync.pull = on_request clients are in the middle of their training at any time; "
-        "leave it out");
   if (keeps_state) folder_.emplace(options, folder, rounds_per_version_);
-  in_checkpoints_ = false;
+  if (options.given("client.state_dir")) in_checkpoints_ = false;
 }
 
 ClientState* StateKeeper::current(ClientId client) {
@@ -60,7 +52,6 @@ ClientState* StateKeeper::current(ClientId client) {
 
 ClientState* StateKeeper::before_training(ClientId client, Round round, bool went_back) {
   if (is_used_) note_use();
-  if (!saving_.since) saving_.since = std::chrono::steady_clock::now();
   const bool is_ahead = went_back && keeps_state_ && !rewind_to(round - 1);
   if (folder_) {
     load_stored_state(client, round);
@@ -74,41 +65,23 @@ ClientState* StateKeeper::before_training(ClientId client, Round round, bool wen
 }
 
 void StateKeeper::after_training(ClientId client, Round round, bool has_update) {
-  if (has_update && folder_ && options_.given("client.state_dir")) {
-    folder_->save(client, round, states_.borrow(client));
-  } else if (has_update && folder_) {
-    save_in_default_folder(client, round);
-  }
   trained_ = round;
-}
-
-// A lost residual costs little, so residuals alone are saved only while that takes under 5% of the time.
-void StateKeeper::save_in_default_folder(ClientId client, Round round) {
-  using Clock = std::chrono::steady_clock;
-  constexpr std::chrono::milliseconds kFirstAllowance{50};
+  if (!has_update || !folder_) return;
   const ClientState& state = states_.borrow(client);
-  saving_.is_needed = saving_.is_needed || !state.training.empty();
-  if (!saving_.is_needed && state.compression.empty()) return;
-  const Clock::time_point start = Clock::now();
+  const bool is_given = options_.given("client.state_dir");
+  if (!is_given && bytes_of(state) == 0 && !folder_->has(client)) return;
   try {
     folder_->save(client, round, state);
   } catch (const RunError& error) {
-    log_warning(std::string(error.what()) + "; from now on a restart loses this site's state");
-    return give_up_folder();
+    if (is_given) throw;
+    if (!std::exchange(has_failed_to_save_, true))
+      log_warning(std::string(error.what()) + "; until that works again, a restart loses this site's state");
   }
-  saving_.spent += Clock::now() - start;
-  if (!saving_.is_needed && saving_.spent > kFirstAllowance + (start - saving_.since.value_or(start)) / 20)
-    give_up_folder();
-}
-
-void StateKeeper::give_up_folder() {
-  for (const auto& asked : std::exchange(last_asked_, {})) folder_->remove(asked.first);
-  folder_.reset();
 }
 
 ClientState* StateKeeper::after(ClientId client, Round round) {
   if (folder_ && !last_asked_.contains(client) && round < std::numeric_limits<Round>::max()) {
-    if (auto state = folder_->before(round + 1, client)) states_.put(client, std::move(*state));
+    if (auto state = folder_->before(round + 1, client, layout_)) states_.put(client, std::move(*state));
   }
   return with_initial_layers(current(client));
 }
@@ -122,10 +95,11 @@ void StateKeeper::resume(Round version, std::span<const ClientId> clients,
       options_.flag("data.own") && !has_pooled_data(options_) && folder_->clients().size() > 1)
     folder_.reset();
   std::vector<ClientId> missing(clients.begin(), clients.end());
-  if (!checkpoint_dir_.empty()) missing = restore_states(checkpoint_dir_, version, clients, states_);
+  if (!checkpoint_dir_.empty())
+    missing = restore_states(options_, layout_, checkpoint_dir_, version, clients, states_);
   if (folder_) std::erase_if(missing, [&](ClientId client) { return folder_->has(client); });
   lost_ = std::move(missing);
-  // A finished run has removed the default folder's states, and may have no more work.
+  // A finished run may have no more work.
   if (is_used_ && (!folder_ || options_.given("client.state_dir"))) note_use();
 }
 
@@ -147,8 +121,8 @@ void StateKeeper::save(Round version, std::span<const ClientId> clients) {
 void StateKeeper::prepare_for_restarts() { expects_restarts_ = in_checkpoints_ && in_lockstep(options_); }
 
 ClientState* StateKeeper::with_initial_layers(ClientState* state) const {
-  if (state != nullptr && state->training.empty() && !first_layers_.empty())
-    state->training.push_back(first_layers_);
+  if (state != nullptr && !first_layers_.empty())
+    state->training.try_emplace(Kept::personal_layers, first_layers_);
   return state;
 }
 
@@ -177,7 +151,8 @@ bool StateKeeper::rewind_to(Round round) {
   snapshots_.erase(snapshots_.upper_bound(round), snapshots_.end());
   if (snapshots_.empty() || snapshots_.rbegin()->second.until <= round) return false;
   const auto& [after, kept] = *snapshots_.rbegin();
-  states_.load(CheckpointReader(kept.states, "the clients' states of round " + std::to_string(after)));
+  states_.load(CheckpointReader(kept.states, "the clients' states of round " + std::to_string(after)),
+               options_, layout_);
   trained_ = after;
   return true;
 }
@@ -190,7 +165,7 @@ void StateKeeper::load_stored_state(ClientId client, Round round) {
   last_asked_[client] = round;
   if (!began && !back) return;
   folder_->resumes_after(client, round - 1);
-  if (auto state = folder_->before(round, client)) {
+  if (auto state = folder_->before(round, client, layout_)) {
     states_.put(client, std::move(*state));
   } else if (back) {
     states_.put(client, {});

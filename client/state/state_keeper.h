@@ -1,6 +1,5 @@
 #pragma once
 
-#include <chrono>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -17,9 +16,8 @@ namespace gossamer {
 // rolls back. Not thread-safe.
 class StateKeeper {
  public:
-  // `options` outlives the keeper. Without `keeps_state` all states are null. Throws ConfigError for
-  // client.state_dir with sync.pull = on_request.
-  StateKeeper(const Options& options, bool keeps_state);
+  // `options` and `layout` outlive the keeper. Without `keeps_state` all states are null.
+  StateKeeper(const Options& options, const ParameterLayout& layout, bool keeps_state);
 
   // Returns the client's current state.
   ClientState* current(ClientId client);
@@ -51,14 +49,14 @@ class StateKeeper {
   void snapshot_before(Round round);
   bool rewind_to(Round round);
   void load_stored_state(ClientId client, Round round);
-  void save_in_default_folder(ClientId client, Round round);
-  void give_up_folder();
 
   const Options& options_;
+  const ParameterLayout& layout_;
   bool keeps_state_;
   bool in_checkpoints_;  // whether the coordinator's checkpoints can hold the states
   bool expects_restarts_ = false;
   bool is_used_ = true;
+  bool has_failed_to_save_ = false;
   std::vector<ClientId> lost_;  // clients whose lost state has not been warned of yet
   CheckpointSchedule schedule_;
   Round rounds_per_version_;
@@ -77,11 +75,6 @@ class StateKeeper {
   // Set with client.state_dir. A folder that the user gave replaces checkpoints and snapshots_.
   std::optional<StateFolder> folder_;
   std::map<ClientId, Round> last_asked_;  // the last round that each client was asked to train
-  struct {
-    std::optional<std::chrono::steady_clock::time_point> since;  // the first training
-    std::chrono::steady_clock::duration spent{};
-    bool is_needed = false;  // a state has had more than residuals
-  } saving_;                 // in the default folder
 };
 
 }  // namespace gossamer

@@ -25,8 +25,9 @@ class StateSpill {
   ClientState read(ClientId client) const;
   void drop(ClientId client);
 
-  // The floats of each vector of the state: those of the training first, that of compression last.
-  const std::vector<std::size_t>& lengths(ClientId client) const { return slots_.at(client).lengths; }
+  // The floats of each vector of the state, in the order in which they lie.
+  using Lengths = std::vector<std::pair<Kept, std::size_t>>;
+  const Lengths& lengths(ClientId client) const { return slots_.at(client).lengths; }
   // One of these vectors, piece by piece.
   void stream(ClientId client, std::size_t vector,
               const std::function<void(std::span<const std::byte>)>& sink) const;
@@ -37,7 +38,7 @@ class StateSpill {
  private:
   struct Slot {
     std::uint64_t offset = 0, bytes = 0;
-    std::vector<std::size_t> lengths;
+    Lengths lengths;
   };
 
   ScratchFile file_;

@@ -94,7 +94,7 @@ Result<secure_sum::Bytes> SiteSums::mask(ClientId client, const secure_sum::Term
   if (!reply) return reply;
   if (ledger_ && vector.fresh_noise) {
     const std::string line = ledger_->spend(terms.id.round, std::array{client});
-    if (member.folder) member.folder->record_release(line);
+    if (member.releases) member.releases->record_release(line);
   }
   save(member);
   return reply;
@@ -139,10 +139,14 @@ void SiteSums::load(ClientId client, Member& member) {
     if (member.key) identity = {*member.key, roster_};
     member.sums.emplace(client, rules_, std::move(identity));
   }
-  if (state_dir_.empty() || (!member.sums && !ledger_)) return;
-  member.folder = std::make_unique<SumFolder>(state_dir_, client, rules_.run);
-  if (member.sums) member.folder->restore(*member.sums, member.mask_question);
-  if (ledger_) member.folder->restore(*ledger_);
+  if (member.sums && !state_dir_.empty()) {
+    member.folder = std::make_unique<SumFolder>(state_dir_, client, rules_.run);
+    member.folder->restore(*member.sums, member.mask_question);
+  }
+  if (ledger_ && !ledger_dir_.empty()) {
+    member.releases = std::make_unique<SumFolder>(ledger_dir_, client, 0, "private");
+    member.releases->restore(*ledger_);
+  }
 }
 
 std::optional<secure_sum::SigningKey> SiteSums::signing_key_of(ClientId client) const {

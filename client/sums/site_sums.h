@@ -27,8 +27,12 @@ class SiteSums {
   // Requires secure aggregation. Throws ConfigError or FileError if a roster or a key is missing or invalid.
   SiteSums(const Options& options, Clients clients);
 
-  // Stores each answer in this folder before it is returned. Call it before the first question.
-  void store_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
+  // Stores each answer and its release in these folders before it is returned. Call it before the first
+  // question.
+  void store_in(std::filesystem::path state_dir, std::filesystem::path ledger_dir) {
+    state_dir_ = std::move(state_dir);
+    ledger_dir_ = std::move(ledger_dir);
+  }
 
   // Answers a question of WorkTerms::kSum. The question of step `mask` is kept for mask(), and gets an empty
   // answer. Throws like SumFolder, and ConfigError if the roster does not list the client's key.
@@ -56,7 +60,7 @@ class SiteSums {
     std::optional<secure_sum::SigningKey> key;
     std::optional<secure_sum::SumClient> sums;  // not set with two servers
     secure_sum::Bytes mask_question;
-    std::unique_ptr<SumFolder> folder;
+    std::unique_ptr<SumFolder> folder, releases;
   };
   struct LockedMember {
     Member& member;
@@ -74,8 +78,8 @@ class SiteSums {
   const std::shared_ptr<const secure_sum::Roster> roster_;
   const std::filesystem::path signing_key_;  // a key file, or a folder of them
   secure_sum::PublicKey second_server_{};
-  std::filesystem::path state_dir_;      // empty: nothing is stored on disk
-  std::optional<PrivacyLedger> ledger_;  // set with privacy.placement = distributed
+  std::filesystem::path state_dir_, ledger_dir_;  // empty: nothing is stored on disk
+  std::optional<PrivacyLedger> ledger_;           // set with privacy.placement = distributed
 
   mutable std::mutex mutex_;  // guards members_ and scale_, but not each Member's content
   std::map<ClientId, Member> members_;

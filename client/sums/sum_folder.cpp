@@ -49,13 +49,7 @@ void SumFolder::restore(PrivacyLedger& ledger) {
   const std::filesystem::path path = folder_ / "privacy_ledger.jsonl";
   if (!std::filesystem::exists(path)) write_atomically(path, ledger.head());
   const std::string text = read_text(path);
-  std::size_t whole = 0;
-  try {
-    whole = ledger.restore(text, path.string());
-  } catch (const FileError& error) {
-    throw FileError(std::string(error.what()) +
-                    "; a new client.state_dir begins a new count, and the epsilons of both add up");
-  }
+  const std::size_t whole = ledger.restore(text, path.string());
   if (whole == 0) throw FileError(path.string() + ": not a privacy ledger");
   if (whole < text.size()) write_atomically(path, text.substr(0, whole));
   if (whole > ledger.head().size())

@@ -23,7 +23,7 @@ class SumFolder {
   // Restores the secure-sum state, if this run has stored one. Both overloads throw FileError for a damaged
   // file, since a client that forgot its content could be made to answer twice.
   void restore(secure_sum::SumClient& client, secure_sum::Bytes& mask_question) const;
-  // Charges the ledger with the releases of all runs that have used the folder.
+  // Charges the ledger with the releases that the folder has.
   void restore(PrivacyLedger& ledger);
 
   void save(const secure_sum::SumClient& client, secure_sum::ByteSpan mask_question) const;

@@ -90,7 +90,8 @@ std::optional<Fault> ClientTraining::run(const TrainTask& task, const std::funct
       if (!is_private_) throw;
       if (trial_) run_ignoring_device_asserts(trial_);
     }
-    return Fault{FaultKind::failed, TrainingError(task.client, task.round, torch_reason(error)).what()};
+    return Fault{FaultKind::failed, TrainingError(task.client, task.round, torch_reason(error)).what(), -1,
+                 FailureCode::raised};
   }
 }
 

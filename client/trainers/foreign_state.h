@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "client/trainers/training_state.h"
 #include "core/error.h"
 #include "core/types.h"
 
@@ -14,5 +15,12 @@ class ForeignState final : public FileError {
       : FileError("the state of client " + std::to_string(client) +
                   " does not fit the model: it belongs to another model, algorithm or optimizer") {}
 };
+
+// Returns the client's vector, which begins with zeros. Throws ForeignState if it has another length.
+inline FloatBuffer& kept_vector(TrainingState& state, Kept name, std::size_t floats, ClientId client) {
+  FloatBuffer& values = state.try_emplace(name, floats, 0.0F).first->second;
+  if (values.size() != floats) throw ForeignState(client);
+  return values;
+}
 
 }  // namespace gossamer

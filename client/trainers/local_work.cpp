@@ -140,25 +140,27 @@ Update LocalWork::end_with_difference(std::span<const float> start) {
 }
 
 void LocalWork::resume_optimizer() {
-  if (!settings_.keeps_momentum || task_.state == nullptr || task_.state->empty()) return;
-  const TrainingState& state = *task_.state;
+  if (!settings_.keeps_momentum || task_.state == nullptr || !task_.state->contains(Kept::steps)) return;
   const std::vector<Floats> moments = optimizer_->moments();
-  bool fits = state.size() == moments.size() + 1 && state.back().size() == 1;
-  for (std::size_t i = 0; fits && i < moments.size(); ++i)
-    fits = state[i].size() == model_->layout()->parameter_count();
-  if (!fits) throw ForeignState(task_.client);
-  for (std::size_t i = 0; i < moments.size(); ++i) workspace_.put(state[i], moments[i]);
-  optimizer_->set_steps(static_cast<std::int64_t>(state.back()[0]));
+  const std::size_t floats = model_->layout()->parameter_count();
+  const std::span<const float> kept =
+      kept_vector(*task_.state, Kept::moments, moments.size() * floats, task_.client);
+  for (std::size_t i = 0; i < moments.size(); ++i)
+    workspace_.put(kept.subspan(i * floats, floats), moments[i]);
+  optimizer_->set_steps(
+      static_cast<std::int64_t>(kept_vector(*task_.state, Kept::steps, 1, task_.client)[0]));
 }
 
 void LocalWork::keep_optimizer() {
   if (!settings_.keeps_momentum || task_.state == nullptr) return;
-  TrainingState kept;
-  for (const Floats moment : optimizer_->moments())
-    workspace_.fetch(moment, kept.emplace_back(model_->layout()->parameter_count()));
+  const std::vector<Floats> moments = optimizer_->moments();
+  const std::size_t floats = model_->layout()->parameter_count();
+  FloatBuffer& kept = (*task_.state)[Kept::moments];
+  kept.resize(moments.size() * floats);
+  for (std::size_t i = 0; i < moments.size(); ++i)
+    workspace_.fetch(moments[i], std::span(kept).subspan(i * floats, floats));
   // Exact up to 2^24 steps; there one more makes no difference.
-  kept.emplace_back(1, static_cast<float>(optimizer_->steps()));
-  *task_.state = std::move(kept);
+  (*task_.state)[Kept::steps] = {static_cast<float>(optimizer_->steps())};
 }
 
 std::int64_t LocalWork::steps() const {

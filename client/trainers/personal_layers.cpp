@@ -21,9 +21,8 @@ class PersonalTrainer final : public LocalTrainer {
     TrainingState& state = *task.state;
     model_.assign(global.begin(), global.end());
     layers_.put(&state, task.client, model_);
-    // The inner trainer gets a copy of the rest of the state, so an error leaves the state unchanged.
+    // The inner trainer gets a copy of the state, so an error leaves the state unchanged.
     TrainingState rest = state;
-    if (!rest.empty()) rest.pop_back();
     TrainTask own = task;
     own.state = &rest;
     Update update = trainer_->train(model_, own);
@@ -32,7 +31,7 @@ class PersonalTrainer final : public LocalTrainer {
     if (!all_finite(std::as_bytes(std::span<const float>(personal))))
       throw Coded(TrainingError(task.client, task.round, divergence(": a personal layer is not finite")),
                   {FailureCode::diverged});
-    rest.push_back(std::move(personal));
+    rest[Kept::personal_layers] = std::move(personal);
     state = std::move(rest);
     return update;
   }
@@ -67,9 +66,9 @@ bool put_personal_part(const ParameterLayout& layout, std::span<const float> par
   return true;
 }
 
-std::optional<FloatBuffer> personal_part_in(const ParameterLayout& layout, const TrainingState& state) {
-  if (state.empty() || std::ranges::none_of(layout.tensors(), &TensorSpec::personal)) return std::nullopt;
-  return state.back();
+std::optional<FloatBuffer> personal_part_in(const TrainingState& state) {
+  if (!state.contains(Kept::personal_layers)) return std::nullopt;
+  return state.at(Kept::personal_layers);
 }
 
 PersonalLayers::PersonalLayers(const Model& model)
@@ -77,8 +76,9 @@ PersonalLayers::PersonalLayers(const Model& model)
 
 void PersonalLayers::put(const TrainingState* state, ClientId client, std::span<float> model) const {
   if (none()) return;
-  const bool has_trained = state != nullptr && !state->empty();
-  if (!put_personal_part(*layout_, has_trained ? state->back() : initial_, model)) throw ForeignState(client);
+  const bool has_trained = state != nullptr && state->contains(Kept::personal_layers);
+  if (!put_personal_part(*layout_, has_trained ? state->at(Kept::personal_layers) : initial_, model))
+    throw ForeignState(client);
 }
 
 FloatBuffer PersonalLayers::take(std::span<const float> before, std::span<float> update) const {

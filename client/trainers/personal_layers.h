@@ -9,8 +9,8 @@
 
 namespace gossamer {
 
-// Handles the tensors that never leave a client (model.personal). Each client's trained values are the last
-// vector of its TrainingState; before its first round, they are those of the model that the client made.
+// Handles the tensors that never leave a client (model.personal). Each client's trained values are in
+// its TrainingState; before its first round, they are those of the model that the client made.
 class PersonalLayers {
  public:
   // Takes the initial values from `model`.
@@ -32,7 +32,7 @@ FloatBuffer personal_part(const ParameterLayout& layout, std::span<const float> 
 // Writes `part` into the personal tensors. Returns false, and changes nothing, if its length is wrong.
 bool put_personal_part(const ParameterLayout& layout, std::span<const float> part, std::span<float> values);
 // Returns a state's personal tensors; not set if the model has none, or the client has not trained yet.
-std::optional<FloatBuffer> personal_part_in(const ParameterLayout& layout, const TrainingState& state);
+std::optional<FloatBuffer> personal_part_in(const TrainingState& state);
 
 // Wraps a trainer so that it keeps the personal layers local; returns it unchanged if there are none.
 std::unique_ptr<LocalTrainer> with_personal_layers(const PersonalLayers& layers,

@@ -86,7 +86,7 @@ Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
   if (auto declined = encoder_->prepare(work, sum.value())) return as_opened(encode_answer(work, *declined));
 
   if (phase == nullptr && work.state != nullptr && !work.state->failure.empty())
-    return Fault{FaultKind::failed, work.state->failure};
+    return Fault{FaultKind::failed, work.state->failure, -1, work.state->failure_code};
   if (phase == nullptr || !phase->answer) return Opened(std::move(work));
   return as_opened(reply(work, phase->answer(work)));
 }

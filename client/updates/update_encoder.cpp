@@ -1,12 +1,12 @@
 #include "client/updates/update_encoder.h"
 
+#include <cmath>
 #include <stdexcept>
 #include <string>
 #include <utility>
 
 #include "compression/pruning/packing.h"
 #include "compression/replaced_residual.h"
-#include "compression/state_migration.h"
 #include "compression/structured_updates.h"
 #include "compression/summed_form.h"
 #include "core/logging.h"
@@ -30,7 +30,6 @@ class CompressingEncoder final : public UpdateEncoder {
         plan_(std::move(plan)),
         up_(one_a_shard(up_compressors(), options, plan_)),
         setup_(std::move(setup)) {
-    for (std::size_t s = 0; s < up_.size(); ++s) migration_.add(options, plan_.layout(s), *up_[s]);
     if (pruning_plan(options).method == PruningMethod::structured_updates) {
       random_masks_.emplace(options, *layout_);
       up_.front() = make_update_compressor(options, *layout_);
@@ -49,12 +48,13 @@ class CompressingEncoder final : public UpdateEncoder {
   Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> update) override {
     if (!update) return update.fault();
     use_packing(work.packing);
-    if (keeps_state_ && ReplacedResidual::is_in(work.state->compression)) {
+    if (keeps_state_ && work.state->training.contains(Kept::replaced_residual)) {
       update.value().bring_to_host();
-      ReplacedResidual(options_, *layout_).apply(work.state->compression, update.value().values);
+      work.state->compression =
+          ReplacedResidual(options_, *layout_)
+              .apply(std::move(work.state->training.extract(Kept::replaced_residual).mapped()),
+                     update.value().values);
     }
-    if (migration_.is_needed() && work.state->compression.size() == migration_.old_floats())
-      work.state->compression = migration_.convert(work.state->compression);
     Rng rng = compression_rng(work);
     // A compressor's warm-up follows the model's round, which need not be the one that was asked for.
     update.value().info.round = work.round_of_schedules();
@@ -90,7 +90,6 @@ class CompressingEncoder final : public UpdateEncoder {
 
   ShardPlan plan_;
   std::vector<std::unique_ptr<Compressor>> up_;  // uplink compressors, one per shard
-  StateMigration migration_;
   JourneySetup setup_;
   std::optional<RandomMasks> random_masks_;  // set with structured updates
 };
@@ -100,6 +99,12 @@ Fault redact_fault(const Fault& failure, const Assignment& work) {
   log_warning(failure.reason);
   return {failure.kind, "client " + std::to_string(work.client) + ", round " + std::to_string(work.round) +
                             ": its work failed; with secure aggregation only its own log has the reason"};
+}
+
+// Two sums, one with and one without a client, give away what that client adds to them.
+double with_two_digits(double count) {
+  const double unit = count > 0 ? std::pow(10.0, std::floor(std::log10(count)) - 1) : 1;
+  return unit > 1 ? std::round(count / unit) * unit : count;
 }
 
 // The encoder of secure aggregation: turns an answer into integers, and masks them. Each payload is a masked
@@ -158,6 +163,8 @@ class SecureSumEncoder final : public UpdateEncoder {
     update.bring_to_host();
     if (!is_encoded_as_update(work))
       return mask_totals(work, {update.info, as_they_are(SharedFloats::of(std::move(update.values)))});
+    update.info.weight = with_two_digits(update.info.weight);
+    update.info.samples = std::llround(with_two_digits(static_cast<double>(update.info.samples)));
     if (packing_) update.values = packing_->mask()->pack(update.values);
     EncodedUpdate vector = encoding_->encode(form_->pack(std::move(update.values), state, work.round),
                                              update.info, work.sum->round);

@@ -25,7 +25,12 @@ enum class FailureCode : std::uint8_t {
   closed,      // the client has closed its session, rather than lost its link
   in_transit,  // a long payload has advanced since the last timeout
   no_link,     // the server is unreachable; the fault's reason gives the cause
+  raised,      // a module or loop has thrown, and the text may quote a row
 };
+
+// Replaces that text in what a real site sends.
+inline constexpr const char* kWithheldReason =
+    "its training has raised an exception, whose text is in its own log";
 
 // Returns the message for a diverged run. Stored summaries are matched by these words, so they never change.
 inline std::string divergence(const std::string& rest = "") { return "training diverged" + rest; }

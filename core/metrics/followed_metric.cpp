@@ -38,7 +38,7 @@ void check_summed_metrics(const Options& options, bool is_of_loop) {
   }
   const std::string& name = options.text("run.metric");
   if (!is_of_loop && evaluates_at_clients(options) &&
-      (name == "auc" || name == "average_precision" || name == "top5_accuracy"))
+      (name == "auc" || name == "mean_site_auc" || name == "average_precision" || name == "top5_accuracy"))
     refuse_setting(options, "run.metric",
                    with +
                        " clients send counts and no scores; use run.metric = balanced_accuracy, or "
@@ -57,6 +57,8 @@ std::optional<double> FollowedMetric::value_in(const RoundMetrics& metrics) cons
     const auto value =
         known->value == &Measures::accuracy ? metrics.test_accuracy : measures_of(metrics).*known->value;
     if (value) return value;
+    if (known->value == &Measures::auc && metrics.measures.mean_site_auc)
+      return metrics.measures.mean_site_auc;
   }
   if (is_of_training && without_prefix(name, kTrainingPrefix) == "loss" && !std::isnan(metrics.train_loss))
     return metrics.train_loss;
@@ -101,6 +103,8 @@ void check_metric_settings(const Options& options, bool is_of_loop) {
   if (!is_of_loop && !is_added(options, "model.name") && find_metric(name) == nullptr)
     refuse_setting(options, "run.metric", "expected one of " + joined(metric_names()));
   check_summed_metrics(options, is_of_loop);
+  if (name == "mean_site_auc" && !evaluates_at_clients(options))
+    refuse_setting(options, "run.metric", "needs server.evaluate = clients; use run.metric = auc");
   const FollowedMetric metric = followed_metric(options, is_of_loop);
   const bool is_concealed = metric.is_of_training && is_private_run(options);
   if (is_concealed && find_metric(name) == nullptr)

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-constexpr std::array<Metric, 11> kMetricTable{{
+constexpr std::array<Metric, 12> kMetricTable{{
     {"accuracy", "accuracy", &Measures::accuracy},
     {"loss", "loss", &Measures::loss, Metric::Target::any, true},
     {"auc", "AUC", &Measures::auc, Metric::Target::classes},
@@ -23,6 +23,7 @@ constexpr std::array<Metric, 11> kMetricTable{{
     {"mae", "MAE", &Measures::mae, Metric::Target::numbers, true},
     {"iou", "IoU", &Measures::iou, Metric::Target::classes},
     {"top5_accuracy", "top-5 accuracy", &Measures::top5_accuracy, Metric::Target::classes},
+    {"mean_site_auc", "mean site AUC", &Measures::mean_site_auc, Metric::Target::classes},
 }};
 
 class MacroAverage {
@@ -45,8 +46,8 @@ void add_class_measures(const Evaluation& evaluation, Measures& measures) {
   std::int64_t counted = 0;
   for (const ClassCounts& counts : evaluation.classes) counted += counts.examples;
   if (counted != evaluation.count) return;
-  const bool has_scores = evaluation.has_all_scores();
-  MacroAverage recall, f1, iou, auc, average_precision;
+  if (evaluation.has_all_scores()) set_curve_areas(evaluation.scores, measures);
+  MacroAverage recall, f1, iou;
   for (std::size_t c = 0; c < evaluation.classes.size(); ++c) {
     const auto [examples, predicted, correct] = evaluation.classes[c];
     if (examples > 0) {
@@ -58,16 +59,10 @@ void add_class_measures(const Evaluation& evaluation, Measures& measures) {
       f1.add(2 * static_cast<double>(correct) / static_cast<double>(examples + predicted));
       iou.add(static_cast<double>(correct) / static_cast<double>(examples + predicted - correct));
     }
-    if (!has_scores || examples == 0 || examples == evaluation.count) continue;
-    const CurveAreas areas = curve_areas(evaluation.scores[c]);
-    auc.add(areas.auc);
-    average_precision.add(areas.average_precision);
   }
   measures.balanced_accuracy = recall.value();
   measures.f1 = f1.value();
   measures.iou = iou.value();
-  measures.auc = auc.value();
-  measures.average_precision = average_precision.value();
 }
 
 void add_regression_measures(const NumberSums& sums, Measures& measures) {
@@ -77,6 +72,18 @@ void add_regression_measures(const NumberSums& sums, Measures& measures) {
 }
 
 }  // namespace
+
+void set_curve_areas(std::span<const ClassScores> classes, Measures& measures) {
+  MacroAverage auc, average_precision;
+  for (const ClassScores& scores : classes) {
+    if (scores.positives.empty() || scores.negatives.empty()) continue;
+    const CurveAreas areas = curve_areas(scores);
+    auc.add(areas.auc);
+    average_precision.add(areas.average_precision);
+  }
+  measures.auc = auc.value();
+  measures.average_precision = average_precision.value();
+}
 
 Measures measures_of(const Evaluation& evaluation) {
   Measures measures;
@@ -122,9 +129,11 @@ std::string to_text(const Metric& metric, const Measures& measures) {
 
 std::string headline(const Measures& measures, const Metric* chosen, std::string_view between) {
   std::vector<std::string> parts;
+  const auto auc = measures.auc ? &Measures::auc : &Measures::mean_site_auc;
+  const bool shows_auc = measures.classes == 2 || (chosen != nullptr && chosen->value == &Measures::auc);
   for (const Metric& metric : kMetricTable) {
     const bool is_main = metric.value == &Measures::accuracy || metric.target == Metric::Target::numbers ||
-                         (metric.value == &Measures::auc && measures.classes == 2);
+                         (metric.value == auc && shows_auc);
     if ((is_main || &metric == chosen) && (measures.*metric.value).has_value())
       parts.push_back(to_text(metric, measures));
   }

@@ -11,6 +11,7 @@
 
 namespace gossamer {
 
+struct ClassScores;
 struct Evaluation;
 
 // Metrics of a model on test examples, as scikit-learn defines them (docs/metrics.md). A metric that does not
@@ -29,12 +30,15 @@ struct Measures {
   std::optional<double> mae{};
   std::optional<double> iou{};  // intersection over union: the Jaccard index
   std::optional<double> top5_accuracy{};
+  std::optional<double> mean_site_auc{};  // of the sites' own AUCs, weighted by their test rows
 
   bool are_of_numbers() const noexcept { return r2 || rmse; }
   bool operator==(const Measures&) const = default;
 };
 
 Measures measures_of(const Evaluation& evaluation);
+// Sets auc and average_precision, over the classes that have positives and negatives.
+void set_curve_areas(std::span<const ClassScores> classes, Measures& measures);
 
 // A client's metrics on its own test examples.
 struct SiteMeasures {

@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::uint32_t kScoreSign = 0x8000'0000U;
 
+}  // namespace
+
 // A radix sort: with ten classes, std::sort would take as long as the evaluation of a small model.
 void sort_descending(ScoreHistogram& bins) {
   constexpr std::size_t kFewBins = 256;
@@ -35,8 +37,6 @@ void sort_descending(ScoreHistogram& bins) {
   }
 }
 
-}  // namespace
-
 std::uint32_t sort_key_of_score(float score) noexcept {
   const auto bits = std::bit_cast<std::uint32_t>(score + 0.0F);
   return bits ^ ((0U - (bits >> 31U)) | kScoreSign);
@@ -50,24 +50,6 @@ std::int64_t example_count(const ScoreHistogram& histogram) noexcept {
   std::int64_t count = 0;
   for (const ScoreBin& bin : histogram) count += bin.count;
   return count;
-}
-
-ScoreHistogram condense_histogram(ScoreHistogram histogram) {
-  constexpr std::int64_t kQuantiles = 512, kRanksPerWidth = 32;
-  sort_descending(histogram);
-  const std::int64_t all = example_count(histogram), widest = std::max<std::int64_t>(1, all / kQuantiles);
-  ScoreHistogram bins;
-  auto median = histogram.begin();
-  std::int64_t above_median = 0;
-  for (std::int64_t rank = 0; rank < all;) {
-    const std::int64_t width =
-        std::clamp<std::int64_t>(rank / kRanksPerWidth, 1, std::min(widest, all - rank));
-    while (above_median + median->count <= rank + width / 2) above_median += (median++)->count;
-    if (bins.empty() || bins.back().score != median->score) bins.push_back({median->score, 0});
-    bins.back().count += static_cast<std::uint32_t>(width);
-    rank += width;
-  }
-  return bins;
 }
 
 CurveAreas curve_areas(const ClassScores& scores) {

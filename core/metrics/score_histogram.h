@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <vector>
 
@@ -24,12 +23,7 @@ struct ClassScores {
 
 std::int64_t example_count(const ScoreHistogram& histogram) noexcept;
 
-// Returns at most kMostScoreBins bins with descending scores. Their bounds are quantiles, so the range of the
-// scores does not matter. Fewer than 1024 examples keep their scores. Otherwise a bin has at most 1/512 of
-// the examples, at its median score, which moves an AUC by at most 1/1024 per histogram. The highest scores
-// get finer bins, since the precision of a rare class depends on them. Requires fewer than 2^32 examples.
-ScoreHistogram condense_histogram(ScoreHistogram histogram);
-inline constexpr std::size_t kMostScoreBins = 2048;
+void sort_descending(ScoreHistogram& bins);
 
 struct CurveAreas {
   double auc = 0;  // a tie counts half

@@ -7,14 +7,15 @@
 #include <string_view>
 
 #include "core/metrics/class_scores.h"
+#include "core/metrics/measures.h"
 
 namespace gossamer {
 namespace {
 
-enum class ReportKind : std::uint8_t { totals, numbers, classes, scores, partial };
+enum class ReportKind : std::uint8_t { totals, numbers, classes, scores, partial, bins };
 
 constexpr std::int64_t kWithTopCount = 8;
-constexpr std::uint64_t kAboveAllScores = std::uint64_t{1} << 32U;
+constexpr std::int64_t kLeastClassRows = 5;
 constexpr std::uint64_t kLebMore = 0x80;
 constexpr std::size_t kMostLebBytes = 5;
 
@@ -28,14 +29,23 @@ void put_raw_bytes(ByteBuffer& bytes, std::span<const std::byte> more) {
   for (const std::byte byte : more) bytes.push_back(byte);
 }
 
-void put_histogram(ByteBuffer& bytes, const ScoreHistogram& bins) {
-  put_leb128(bytes, bins.size());
-  std::uint64_t previous = kAboveAllScores;
-  for (const ScoreBin& bin : bins) {
-    const std::uint64_t key = sort_key_of_score(bin.score);
-    put_leb128(bytes, 2 * (previous - key) + (bin.count > 1 ? 1 : 0));
-    if (bin.count > 1) put_leb128(bytes, bin.count);
-    previous = key;
+void put_bins(ByteBuffer& bytes, const Evaluation& scored, std::int64_t rows) {
+  const std::int64_t labels_per_row = (scored.count + rows - 1) / rows;
+  const auto is_rare = [&](const ClassCounts& counts) {
+    return counts.examples > 0 && counts.examples < kLeastClassRows * labels_per_row;
+  };
+  Measures own;
+  if (std::ranges::none_of(scored.classes, is_rare)) set_curve_areas(scored.scores, own);
+  put_leb128(bytes, static_cast<std::uint64_t>(rows));
+  put_leb128(bytes, own.auc ? 1 : 0);
+  if (own.auc) put_raw_bytes(bytes, std::as_bytes(std::span(&*own.auc, 1)));
+  for (const ClassScores& scores : std::span(scored.scores).subspan(scored.scores.size() == 2 ? 1 : 0)) {
+    const RowBins bins = bins_of_rows(scores, kLeastBinRows * labels_per_row);
+    put_leb128(bytes, bins.size());
+    for (const RowBin& bin : bins) {
+      for (const std::uint32_t number : {std::uint32_t{bin.edge}, bin.positives, bin.negatives})
+        put_leb128(bytes, number);
+    }
   }
 }
 
@@ -74,19 +84,20 @@ class ReportReader {
       std::memcpy(&value, read.data(), sizeof value);
     return value;
   }
-  ScoreHistogram read_histogram() {
-    const auto room = static_cast<std::int64_t>(std::min(kMostScoreBins, rest_.size()));
-    ScoreHistogram bins(static_cast<std::size_t>(read_integer(room)));
-    auto key = static_cast<std::int64_t>(kAboveAllScores);
-    for (ScoreBin& bin : bins) {
-      const std::int64_t step = read_integer(2 * key + 1);
-      key -= step / 2;
-      bin.score = score_of_sort_key(static_cast<std::uint32_t>(key));
-      bin.count = static_cast<std::uint32_t>(step % 2 == 0 ? 1 : read_integer(SiteReport::kMostExamples));
-      require(step > 1 && bin.count > 0 && std::isfinite(bin.score));
+  RowBins read_bins(std::int64_t positives, std::int64_t negatives) {
+    RowBins bins(static_cast<std::size_t>(
+        read_integer(static_cast<std::int64_t>(std::min(kMostRowBins, rest_.size())))));
+    std::int64_t above = 0x1'0000;
+    for (RowBin& bin : bins) {
+      bin.edge = static_cast<std::uint16_t>(above = read_integer(std::max<std::int64_t>(above - 1, 0)));
+      positives -= bin.positives = static_cast<std::uint32_t>(read_integer(positives));
+      negatives -= bin.negatives = static_cast<std::uint32_t>(read_integer(negatives));
+      require(&bin == &bins.back() || std::isfinite(bin.lower_edge()));
     }
+    require(bins.empty() || (bins.size() > 1 && positives == 0 && negatives == 0));
     return bins;
   }
+  void skip_rest() noexcept { rest_ = {}; }
 
  private:
   std::span<const std::byte> rest_;
@@ -115,11 +126,21 @@ void read_class_counts(ReportReader& reader, Evaluation& evaluation, std::int64_
                  static_cast<double>(all.correct) == evaluation.correct);
 }
 
+void read_curves(ReportReader& reader, SiteReport& report) {
+  const Evaluation& sums = report.evaluation;
+  report.rows = reader.read_integer(sums.count);
+  if (reader.read_integer(1) == 1) report.auc = reader.read_double();
+  reader.require(report.auc.value_or(0) >= 0 && report.auc.value_or(0) <= 1);
+  for (const ClassCounts& counts : std::span(sums.classes).subspan(sums.classes.size() == 2 ? 1 : 0))
+    report.bins.push_back(reader.read_bins(counts.examples, sums.count - counts.examples));
+  if (std::ranges::any_of(report.bins, &RowBins::empty)) report.bins.clear();
+}
+
 ReportKind report_kind(const Evaluation& evaluation) {
   if (!evaluation.has_loss || !evaluation.has_accuracy) return ReportKind::partial;
   if (evaluation.numbers.count > 0) return ReportKind::numbers;
   if (evaluation.classes.empty()) return ReportKind::totals;
-  return evaluation.has_all_scores() ? ReportKind::scores : ReportKind::classes;
+  return evaluation.count > 0 && evaluation.has_all_scores() ? ReportKind::bins : ReportKind::classes;
 }
 
 }  // namespace
@@ -148,11 +169,8 @@ ByteBuffer SiteReport::encode() const {
     for (const std::int64_t count : {counts.examples, counts.predicted, counts.correct})
       put_leb128(bytes, static_cast<std::uint64_t>(count));
   }
-  if (kind == ReportKind::classes) return bytes;
-  for (const ClassScores& scores : scored.scores) {
-    put_histogram(bytes, condense_histogram(scores.positives));
-    put_histogram(bytes, condense_histogram(scores.negatives));
-  }
+  if (kind == ReportKind::bins)
+    put_bins(bytes, scored, rows > 0 ? std::min(rows, scored.count) : scored.count);
   return bytes;
 }
 
@@ -168,7 +186,7 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
     report.name += static_cast<char>(letter);
   const std::int64_t code = reader.read_integer(2 * kWithTopCount - 1);
   const auto kind = static_cast<ReportKind>(code % kWithTopCount);
-  reader.require(kind <= ReportKind::partial);
+  reader.require(kind <= ReportKind::bins);
   if (code >= kWithTopCount) {
     sums.ranked = sums.count;
     sums.in_top = reader.read_integer(sums.count);
@@ -180,12 +198,10 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
   }
   if (kind == ReportKind::numbers) read_number_sums(reader, sums);
   if (kind == ReportKind::classes) read_class_counts(reader, sums, Evaluation::kMostCountedClasses);
-  if (kind == ReportKind::scores) {
+  if (kind == ReportKind::scores || kind == ReportKind::bins)
     read_class_counts(reader, sums, Evaluation::kMostScoredClasses);
-    sums.scores.resize(sums.classes.size());
-    for (ClassScores& scores : sums.scores) scores = {reader.read_histogram(), reader.read_histogram()};
-    reader.require(sums.has_all_scores() && (sums.scores.size() != 2 || sums.scores[0] == ClassScores{}));
-  }
+  if (kind == ReportKind::scores) reader.skip_rest();
+  if (kind == ReportKind::bins) read_curves(reader, report);
   if (!reader.is_valid_and_done()) return malformed("an evaluation whose sums are invalid");
   return report;
 }
@@ -193,7 +209,7 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
 std::size_t SiteReport::most_bytes(std::int64_t classes) noexcept {
   const auto counted = static_cast<std::size_t>(classes <= Evaluation::kMostCountedClasses ? classes : 0);
   const auto scored = static_cast<std::size_t>(classes <= Evaluation::kMostScoredClasses ? classes : 0);
-  const std::size_t integers = 4 + 3 * counted + 2 * scored * (1 + 2 * kMostScoreBins);
+  const std::size_t integers = 6 + 3 * counted + scored * (1 + 3 * kMostRowBins);
   return kMostNameBytes + sizeof(NumberSums) + integers * kMostLebBytes;
 }
 

@@ -37,6 +37,15 @@ void FeatureSums::add(const FeatureSums& others) {
   count_ += others.count_;
 }
 
+void FeatureSums::drop_below(double least) {
+  if (count_ < least) *this = FeatureSums(means_.size());
+  for (std::size_t f = 0; f < means_.size(); ++f) {
+    if (values(f) >= least) continue;
+    means_[f] = squares_[f] = 0;
+    missing_[f] = count_;
+  }
+}
+
 double FeatureSums::deviation(std::size_t feature) const {
   const double deviation = std::sqrt(squares_[feature] / std::max(1.0, count_));
   // A deviation below these bounds is the rounding error of a constant feature.

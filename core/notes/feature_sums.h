@@ -21,6 +21,8 @@ class FeatureSums {
   // Adds the variance within one example of a feature that averages several numbers, so that deviation()
   // covers the individual numbers.
   void add_variance(std::size_t feature, double variance) { squares_[feature] += variance; }
+  // Treats a feature with fewer values as missing throughout, and forgets fewer examples.
+  void drop_below(double least);
 
   double examples() const noexcept { return count_; }
   double values(std::size_t feature) const { return count_ - missing_[feature]; }

@@ -24,8 +24,12 @@ Curve schedule_curve(const Options& options) {
   if (name == "cosine") {
     const auto all = static_cast<double>(std::max<std::int64_t>(options.integer(kCosineRounds), 1));
     const double last = options.real("client.lr_schedule.cosine.final");
+    const auto left =
+        static_cast<double>(options.integer("run.rounds") - options.integer("client.warmup_rounds"));
     return [=](double rounds) {
-      const double done = std::min(rounds, all) / all;
+      // Later rounds would be wasted at a rate of 0, so they follow the cosine that ends with the run.
+      const double length = last == 0 && rounds >= all ? std::max(all, left) : all;
+      const double done = std::min(rounds, length) / length;
       return last + (1 - last) * (1 + std::cos(std::numbers::pi * done)) / 2;
     };
   }
@@ -82,7 +86,8 @@ void add_learning_rate_options(OptionSchema& schema) {
   add("step", real_option("client.lr_schedule.step.factor", 0.1, "factor of each step").above(0).at_most(1));
   add("cosine",
       integer_option(kCosineRounds, 0,
-                     "rounds after which the learning rate is at its lowest, where it stays; 0: those "
+                     "rounds after which the learning rate is at its lowest; it stays there, or after "
+                     "a rate of 0 follows the cosine that ends with the run; 0: those "
                      "that run.rounds leaves after the warm-up")
           .at_least(0));
   add("cosine",

@@ -275,8 +275,8 @@ class ClientRole final : public LoopRole {
   }
 
   void save_loop_state(const std::string& state, bool has_update) {
-    if (state == loop_state(*work_->state)) return;
-    set_loop_state(*work_->state, state);
+    if (state == loop_state(work_->state->training)) return;
+    set_loop_state(work_->state->training, state);
     StateKeeper& states = member_->host.states();
     states.note_use();
     if (!has_update) states.after_training(work_->client, work_->round, true);
@@ -313,8 +313,7 @@ class ClientRole final : public LoopRole {
     if (session.is_out()) throw RunError("this client is out of the run");
     LoopRequest request{.task = GOSSAMER_FINISHED, .text = *session.end()};
     if (session.clients().front() != kUnassignedClient) request.client = session.clients().front();
-    if (request.text != "signal" && request.text != kStopped)
-      remove_method_states(options_, session.clients().front());
+    leave_state_folder(options_, session.clients().front());
     if (const auto& frame = member_->inbox.final_model()) {
       request.round = frame->header.round;
       if (has_narrow_models(options_, run_.tensors) && NarrowForm(run_.tensors).is_model(frame->payload)) {

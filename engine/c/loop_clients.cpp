@@ -63,10 +63,10 @@ Result<Parcel> LoopClients::outcome(Work work) {
   loop_.attack(assignment, answer, states());
   const bool has_residual = journey_.keeps_state() && assignment.terms.task == WorkTerms::kTrain;
   std::optional<ClientState> state;
-  if (answer.state && *answer.state == loop_state({states().copy_training(assignment.client), {}}))
+  if (answer.state && *answer.state == loop_state(states().copy_training(assignment.client)))
     answer.state.reset();
   if (has_residual || answer.state) state = states().copy(assignment.client);
-  if (answer.state) set_loop_state(*state, *answer.state);
+  if (answer.state) set_loop_state(state->training, *answer.state);
   assignment.state = state ? &*state : nullptr;
   Result<Parcel> update = close(assignment, answer);
   keep(work, assignment.client, update || is_skip(update.fault()) ? std::move(state) : std::nullopt);

@@ -10,7 +10,7 @@ namespace gossamer {
 
 LoopRequest make_loop_request(const Options& options, const Assignment& work) {
   LoopRequest request{GOSSAMER_EVALUATE, work.client, work.round, work.model};
-  if (work.state != nullptr) request.state = loop_state(*work.state);
+  if (work.state != nullptr) request.state = loop_state(work.state->training);
   request.settings = work.settings;
   if (work.terms.task != WorkTerms::kTrain) return request;
   request.task = GOSSAMER_TRAIN;

@@ -47,7 +47,7 @@ class LoopPeers final : public VirtualPeers {
     loop_.attack(assignment, answer, states_);
     if (answer.state) {
       ClientState state;
-      set_loop_state(state, *answer.state);
+      set_loop_state(state.training, *answer.state);
       states_.put(client, std::move(state));
     }
     Result<Update> update = take_update(answer);
@@ -114,7 +114,7 @@ std::unique_ptr<LoopRole> make_simulation_role(Options given, bool evaluates,
   hosted.state_of_client = [states, has_states](ClientId client) {
     if (!*has_states)
       throw CallError(GOSSAMER_ERROR_FILE, "the finished run has no checkpoint of its last round");
-    return loop_state({states->copy_training(client), {}});
+    return loop_state(states->copy_training(client));
   };
   hosted.run = [examples = std::move(examples), states, has_states](RunSetup& setup, RequestQueue& queue) {
     RunResult result = simulate_with_loop(setup, queue, examples, *states);

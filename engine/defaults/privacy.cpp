@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "client/state/client_states.h"
+#include "client/state/saved_states.h"
 #include "client/trainers/rules/training_rules.h"
 #include "compression/compressor.h"
 #include "core/settings/not_covered.h"
@@ -105,7 +105,7 @@ void list_noiseless_client_states(Options& options, RunsIn place) {
   const bool in_folder =
       place == RunsIn::simulation || (place == RunsIn::mpi && options.text("client.state_dir").empty());
   const bool stored = without_noise && in_folder && options.integer("server.checkpoint_every") > 0 &&
-                      saves_client_state(options, place == RunsIn::simulation);
+                      clients_keep_state(options);
   if (stored && place == RunsIn::mpi && placement != Placement::central &&
       !checkpoints_hold_client_states(options))
     refuse("client.state_dir is missing: with privacy.placement = " + options.text("privacy.placement") +

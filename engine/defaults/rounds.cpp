@@ -97,10 +97,10 @@ void choose_cohort(Options& options) {
   const std::int64_t backups = options.integer("sync.backup_workers"),
                      clients = options.integer("data.clients");
   if (options.integer("cohort.size") != 0) return;
-  // A round of fewer clients undoes what the others have taught the model. A private run's epsilon rests on
-  // its fraction.
+  // A round of fewer clients undoes what the others have taught the model. The epsilon of noisy sums rests
+  // on the fraction.
   const double enough = std::min(1.0, std::ceil(kFewest * kDigits / static_cast<double>(clients)) / kDigits);
-  if (enough > options.real(key) && !is_private_run(options))
+  if (enough > options.real(key) && !has_central_noise(options) && !has_distributed_noise(options))
     options.set_default(key, shortest(enough), "ten clients per round, or all");
   if (backups > 0 && backups < clients && cohort_size(options) + backups > clients &&
       (options.real(key) == 1 || !options.given(key)) && has_parameter_server(options) &&

@@ -86,11 +86,8 @@ void fit_cosine(Options& options, RunsIn place) {
   const char* const key = "client.lr_schedule.cosine.rounds";
   if (options.text("client.lr_schedule") != "cosine") return;
   const std::int64_t left = options.integer("run.rounds") - options.integer("client.warmup_rounds");
-  // A run whose course is fixed goes on at a last rate above 0. Otherwise the longer cosine gets it refused.
-  const bool may_end_early =
-      why_course_is_fixed(options, place) != nullptr && options.real("client.lr_schedule.cosine.final") > 0;
   const bool stretches = continues_stored_run(options) && options.source(key).origin == Origin::fitted &&
-                         options.integer(key) < left && !may_end_early;
+                         options.integer(key) < left && why_course_is_fixed(options, place) == nullptr;
   if (options.integer(key) > 0 && !stretches) return;
   options.fit(key, std::to_string(std::max<std::int64_t>(left, 1)), "the cosine ends with the run");
 }

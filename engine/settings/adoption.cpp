@@ -11,6 +11,7 @@
 #include "core/settings/agreed_digest.h"
 #include "core/settings/key_scope.h"
 #include "core/settings/pooled_data.h"
+#include "core/text/parsing.h"
 #include "core/text/text.h"
 #include "engine/defaults/defaults.h"
 #include "engine/fleet/security.h"
@@ -30,6 +31,10 @@ bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::
        "privacy.lot_size", "privacy.sampling_rate", "pruning.end_round", "pruning.start_round",
        "quantization.warmup_rounds"});
   if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
+    return true;
+  // The site's budget decides whether the run's epsilon fits (Site::open_budget()).
+  if (spec.key == "privacy.target_epsilon") return true;
+  if (spec.key == "privacy.delta" && parse_number<double>(theirs).value_or(1) < given.real(spec.key))
     return true;
   // A guess yields, unless it protects the site or describes its files.
   const bool is_of_site =

@@ -5,6 +5,7 @@
 #include "core/optimizers/client_optimizer.h"
 #include "core/settings/course.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/site_ledger.h"
 #include "datasets/data_options.h"
 #include "datasets/descriptions.h"
 #include "datasets/partitions/partition.h"
@@ -181,6 +182,18 @@ void add_site_local_options(OptionSchema& schema) {
   file("site.policy", "for a client: the file with the rules by which it takes part in a run", Mode::loop);
   file("site.record", "for a client: the file to which it appends a signed line before anything leaves",
        Mode::loop);
+  file("site.script",
+       "for a client with a loop and without data.path: the path under which its spent epsilon is kept; "
+       "empty: its script or program",
+       Mode::loop);
+  file(kLedgerDirKey, "set by Gossamer: the folder in which a site counts this run's releases",
+       Mode::federated);
+  schema.add(
+      integer_option(kUpdatesLeftKey, -1,
+                     "set by Gossamer: the updates that a site's own privacy.target_epsilon still allows")
+          .at_least(-1)
+          .local()
+          .in(Mode::federated));
   schema.add(flag_option("site.stay", false, "a client waits for the next run after each one")
                  .local()
                  .in(Mode::loop));

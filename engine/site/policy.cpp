@@ -12,7 +12,6 @@
 #include "core/text/text.h"
 #include "engine/fleet/security.h"
 #include "server/phases/evaluation.h"
-#include "server/run_privacy.h"
 
 namespace gossamer {
 namespace {
@@ -40,15 +39,6 @@ std::vector<std::string> split_name_list(const std::string& text) {
   return names;
 }
 
-// Returns the largest number of updates that this site sends in the run.
-std::uint64_t planned_updates(const Options& run) {
-  const PrivacyPlan plan = privacy_plan(run);
-  const std::uint64_t planned = counting_plan(run).planned;
-  if (!plan.target_epsilon) return planned;
-  return std::min(
-      planned, steps_for(make_accountants(run), plan.event(), plan.delta, *plan.target_epsilon) / plan.steps);
-}
-
 void check_budget(const SitePolicy& policy, const Options& run, const std::string& id,
                   const PrivacySpending& spent) {
   const RecordLine noise = site_noise_record(run);
@@ -58,9 +48,7 @@ void check_budget(const SitePolicy& policy, const Options& run, const std::strin
   if (std::isinf(spent.epsilon(policy.delta, noise, 1)))
     throw PolicyRefusal("epsilon",
                         "the record has updates without such noise, so no limit holds for its data");
-  const std::uint64_t planned = planned_updates(run);
-  const double total =
-      spent.epsilon(policy.delta, noise, planned - std::min(planned, spent.updates_in_run(id)));
+  const double total = spent.epsilon(policy.delta, noise, spent.updates_to_come(run, id));
   if (total > policy.epsilon)
     throw PolicyRefusal("epsilon",
                         "it would raise epsilon from " + in_hundredths(spent.epsilon(policy.delta)) + " to " +

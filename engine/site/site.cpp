@@ -6,8 +6,8 @@
 
 #include "comms/zmq/zmq_transport.h"
 #include "core/logging.h"
-#include "core/metrics/spent_epsilons.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/site_ledger.h"
 #include "core/settings/split_learning.h"
 #include "core/tensors/narrow_form.h"
 #include "core/text/text.h"
@@ -18,6 +18,7 @@
 #include "engine/site/hashes.h"
 #include "engine/site/notices.h"
 #include "engine/site/site_privacy.h"
+#include "engine/site/state_home.h"
 #include "pipeline/plan.h"
 
 namespace gossamer {
@@ -85,6 +86,7 @@ Site::Site(Options given, Use use) : given_(std::move(given)), use_(use), policy
 
 std::optional<RunDescription> Site::next_run(const StopRequested& stop, bool skips_ended_run) {
   using std::chrono::milliseconds;
+  budget_.reset();
   if (record_) record_->require_all_lines_written();
   if (std::exchange(has_failed_, false)) {
     pause_ = std::clamp(2 * pause_, milliseconds(200), milliseconds(30'000));
@@ -112,6 +114,7 @@ void Site::fail(const Error& error) {
 }
 
 void Site::check_description(const RunDescription& run) {
+  may_have_read_data_ = false;
   policy_ = SitePolicy::of(given_);
   try {
     if (const auto named = run.keys.find("data.columns"); named != run.keys.end())
@@ -122,6 +125,7 @@ void Site::check_description(const RunDescription& run) {
   }
   // Check this before resolve(), whose message would advise the site to drop its policy.
   check_site_settings(adopt_run_settings(given_, run), run);
+  may_have_read_data_ = true;
 }
 
 void Site::report_failed_setup(const RunDescription& run, const Error& error) {
@@ -129,8 +133,12 @@ void Site::report_failed_setup(const RunDescription& run, const Error& error) {
   const bool is_private = !lacks("privacy.mechanism") || !lacks("privacy.secure_aggregation") ||
                           !may_report_doubts(given_) || policy_.epsilon || policy_.secure_sums ||
                           policy_.least_cohort > 0;
+  if (!is_private || !may_have_read_data_) report_refusal(run, error);
+}
+
+void Site::report_refusal(const RunDescription& run, const Error& error) {
   const bool is_told = dynamic_cast<const PolicyRefusal*>(&error) != nullptr || failure_ == error.what();
-  if (use_ == Use::trial || is_private || is_told) return;
+  if (use_ == Use::trial || is_told) return;
   const std::string_view line = error.what();
   const OptionSpec* const blamed = given_.schema().find(line.substr(0, line.find_first_of(" :")));
   const std::string key = blamed != nullptr ? blamed->key : "";
@@ -155,13 +163,38 @@ void Site::admit(Options& options, const RunDescription& run, const SiteData& da
   }
   if (policy_.least_cohort > options.integer("privacy.least_cohort") && has_secure_aggregation(options))
     options.set("privacy.least_cohort", std::to_string(policy_.least_cohort));
-  if (use_ == Use::trial) return;
   id_ = id;
-  choose_state_folder(options, run);
+  if (use_ == Use::real) choose_state_folder(options, run);
+  open_budget(options, run, data.path);
+  if (use_ == Use::trial) return;
   record_joining(options, run, data.columns);
   report_doubts(data.doubts, may_report_doubts(options));
-  warn_that_epsilon_is_per_run();
   if (!options.flag("devices.emulated")) announce_ignored_device_settings(options);
+}
+
+void Site::open_budget(Options& options, const RunDescription& run, const std::string& data_path) {
+  budget_.reset();
+  options.unset(kLedgerDirKey);
+  options.unset(kUpdatesLeftKey);
+  if (!is_private_run(options) || options.real("privacy.noise_multiplier") == 0) return;
+  std::filesystem::path path = data_path;
+  for (const std::string& other :
+       {given_.text("data.path"), given_.text("site.script"), std::string("/proc/self/exe")}) {
+    if (path.empty()) path = other;
+  }
+  std::error_code unresolved;
+  budget_.emplace(given_, std::filesystem::weakly_canonical(std::filesystem::absolute(path), unresolved));
+  const std::string id = run_description_entry(run, kRunIdKey), &own = options.text("client.state_dir");
+  try {
+    if (use_ == Use::real)
+      budget_->open(options, id,
+                    own.empty() ? default_state_dir(options, run, data_path) : std::filesystem::path(own));
+    budget_->check(options, id);
+  } catch (const ConfigError& refusal) {
+    budget_.reset();
+    report_refusal(run, refusal);
+    throw;
+  }
 }
 
 void Site::choose_state_folder(Options& options, const RunDescription& run) {
@@ -202,13 +235,6 @@ void Site::report_doubts(const std::vector<TableDoubt>& doubts, bool tells_serve
   if (!tells_server) return;
   if (record_) record_->append({{"run", id_}, {"kind", "warning"}, {"bytes", text.size()}, {"reason", text}});
   send_notice(kDoubts, text);
-}
-
-void Site::warn_that_epsilon_is_per_run() const {
-  if (!given_.changed("privacy.target_epsilon") || policy_.epsilon || (!record_ && !stays())) return;
-  log_warning("privacy.target_epsilon = " + given_.raw("privacy.target_epsilon") + ": holds per run" +
-              (record_ ? ", and the record has " + in_hundredths(spent_.epsilon(delta_)) + " so far" : "") +
-              "; the rule epsilon in site.policy limits all runs together");
 }
 
 void Site::refuse(const std::string& id, const PolicyRefusal& refusal) {

@@ -10,6 +10,7 @@
 #include "comms/joining/run_description.h"
 #include "comms/transport.h"
 #include "core/options.h"
+#include "engine/site/budget.h"
 #include "engine/site/policy.h"
 
 namespace gossamer {
@@ -27,6 +28,7 @@ struct TableDoubt {
 struct SiteData {
   UsedColumns columns;
   std::vector<TableDoubt> doubts{};
+  std::string path{};  // absolute; empty for a loop
 };
 
 // Implements a client's site.* settings: its policy, its record, and its wait for the next run. Without them
@@ -54,11 +56,13 @@ class Site {
   // exists. Throws like admit() and adopt_run_settings().
   void check_description(const RunDescription& run);
   // Tells the server that the site's settings, data or model have failed, and sends only the name of the
-  // error's setting. Sends nothing if the run or the site's policy is private.
+  // error's setting. Sends nothing if the run or the site's policy is private, unless no data was read yet.
   void report_failed_setup(const RunDescription& run, const Error& error);
   // Checks the resolved options against the policy, and may tighten them. A refusal is told to the server,
   // and thrown as PolicyRefusal. Throws ConfigError if a policy or a record cannot cover the run.
   void admit(Options& options, const RunDescription& run, const SiteData& data);
+  // Opens the site's budget for a private run, and refuses like admit(), which calls it.
+  void open_budget(Options& options, const RunDescription& run, const std::string& data_path);
   // Wraps the server connection so that its frames are recorded. Call after admit(); this must outlive it.
   std::unique_ptr<Transport> recorded(std::unique_ptr<Transport> connection);
   // Notes the hash of the model that `work` trains on, for the record. Call from SessionSettings::opened.
@@ -69,21 +73,23 @@ class Site {
  private:
   class Recorded;
 
+  void report_refusal(const RunDescription& run, const Error& error);
   void refuse(const std::string& id, const PolicyRefusal& refusal);
   void choose_state_folder(Options& options, const RunDescription& run);
   void record_joining(const Options& options, const RunDescription& run, const UsedColumns& columns);
   void report_doubts(const std::vector<TableDoubt>& doubts, bool tells_server);
-  void warn_that_epsilon_is_per_run() const;
   void send_notice(std::uint64_t notice, const std::string& text) const;
 
   Options given_;
   Use use_;
   SitePolicy policy_;
   PrivacySpending spent_;
+  std::optional<SiteBudget> budget_;
   std::optional<RecordWriter> record_;
   std::string start_;  // the kStartIdKey of the last run
   std::string failure_;
-  bool has_failed_ = false;  // fail() was called since next_run()
+  bool may_have_read_data_ = false;  // check_description() has passed
+  bool has_failed_ = false;          // fail() was called since next_run()
   std::chrono::milliseconds pause_{0};
 
   // The following members describe the admitted run.

@@ -9,6 +9,7 @@
 #include "core/settings/key_scope.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/site_ledger.h"
 #include "core/settings/split_learning.h"
 
 namespace gossamer {
@@ -52,9 +53,11 @@ std::string accepted_noise_text(const Options& options) {
                                  "cohort adds together"
                                : "this client's data as a whole, by noise that the "
                                  "server is trusted to add";
-  const std::string epsilon = std::isinf(options.real("privacy.target_epsilon"))
-                                  ? "epsilon without a limit (no privacy.target_epsilon)"
-                                  : "epsilon at most " + options.raw("privacy.target_epsilon");
+  const std::string epsilon = !std::isinf(options.real("privacy.target_epsilon"))
+                                  ? "epsilon at most " + options.raw("privacy.target_epsilon")
+                              : options.changed(kUpdatesLeftKey)
+                                  ? "epsilon within this site's budget"
+                                  : "epsilon without a limit (no privacy.target_epsilon)";
   return epsilon + " at delta " + options.raw("privacy.delta") + " for " + unit + " (" +
          options.text("privacy.mechanism") + ", noise multiplier " + options.raw("privacy.noise_multiplier") +
          ", clip norm " + options.raw("privacy.clip_norm") + ")" +

@@ -6,6 +6,7 @@
 #include "privacy/accountants/methods.h"
 #include "privacy/accountants/renyi.h"
 #include "privacy/privacy_plan.h"
+#include "server/run_privacy.h"
 
 namespace gossamer {
 
@@ -29,9 +30,12 @@ RecordLine site_noise_record(const Options& options) {
 
 void PrivacySpending::add_record_line(const RecordLine& line) {
   if (text_field(line, "kind") == "join") noise_ = line.value("noise", RecordLine());
-  if (!line.contains("epsilon")) return;
-  add(total_, cost_of(noise_), 1);
-  ++updates_[text_field(line, "run")];
+  if (line.contains("epsilon")) add_updates(text_field(line, "run"), noise_, 1);
+}
+
+void PrivacySpending::add_updates(const std::string& run, const RecordLine& noise, std::uint64_t count) {
+  if (count > 0) add(total_, cost_of(noise), count);
+  updates_[run] += count;
 }
 
 double PrivacySpending::epsilon(double delta, const RecordLine& noise, std::uint64_t more) const {
@@ -55,9 +59,14 @@ double PrivacySpending::tight_epsilon(const PrivacyEvent& event, double delta) c
   return tight_[key] = accountant->epsilon(delta);
 }
 
-std::uint64_t PrivacySpending::updates_in_run(const std::string& run) const {
-  const auto found = updates_.find(run);
-  return found == updates_.end() ? 0 : found->second;
+std::uint64_t PrivacySpending::updates_to_come(const Options& run, const std::string& id) const {
+  const PrivacyPlan plan = privacy_plan(run);
+  std::uint64_t planned = counting_plan(run).planned;
+  if (plan.target_epsilon)
+    planned =
+        std::min(planned, steps_for(make_accountants(run), plan.event(), plan.delta, *plan.target_epsilon) /
+                              plan.steps);
+  return planned - std::min(planned, updates_.contains(id) ? updates_.at(id) : 0);
 }
 
 const PrivacySpending::Cost& PrivacySpending::cost_of(const RecordLine& noise) const {

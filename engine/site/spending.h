@@ -16,17 +16,20 @@ namespace gossamer {
 // Returns the noise that a site itself adds to each update of this run, as JSON for its record; else null.
 RecordLine site_noise_record(const Options& options);
 
-// Accounts the epsilon of all updates in a record. Uses Renyi differential privacy, which lets a server
-// choose each run's noise from earlier results, or the tighter pld accountant while the noise stays the same.
+// Accounts the epsilon of all updates in a record, or in ledgers. Uses Renyi differential privacy, which lets
+// a server choose each run's noise from earlier results, or the tighter pld accountant while the noise stays
+// the same.
 class PrivacySpending {
  public:
   // Accounts one line of the record. Call it with each line, in order.
   void add_record_line(const RecordLine& line);
+  void add_updates(const std::string& run, const RecordLine& noise, std::uint64_t count);
 
   // Returns the epsilon after `more` further updates with `noise`. It is infinite if any update has no noise,
   // or protects another unit.
   double epsilon(double delta, const RecordLine& noise = {}, std::uint64_t more = 0) const;
-  std::uint64_t updates_in_run(const std::string& run) const;
+  // Returns the updates that the run with these options and this id still needs.
+  std::uint64_t updates_to_come(const Options& run, const std::string& id) const;
 
  private:
   struct Cost {

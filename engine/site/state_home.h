@@ -1,5 +1,6 @@
 #pragma once
 
+#include <filesystem>
 #include <string>
 
 #include "comms/joining/run_description.h"
@@ -7,6 +8,12 @@
 
 // The default of a real site's client.state_dir: a folder in GOSSAMER_STATE, or in the user's state folder.
 namespace gossamer {
+
+// Returns that folder; empty if the environment names none.
+std::filesystem::path state_home();
+// Returns the default for this run, server, id and `data`, which need not exist.
+std::filesystem::path default_state_dir(const Options& options, const RunDescription& run,
+                                        const std::string& data);
 
 // Unless client.state_dir is given, makes the folder of this run, server, id and `data`, and sets it as the
 // default. If that fails, the setting stays empty; a site with a privacy budget gets a ConfigError instead.
@@ -17,8 +24,7 @@ ClientId id_to_ask_for(const Options& options);
 // For a site whose stored number the server has refused.
 void warn_of_taken_id();
 
-// Removes the client's states from such a folder at the run's end. What the site has released stays on
-// record, since a server could otherwise erase it by ending the run.
-void remove_method_states(const Options& options, ClientId client);
+// Logs where the client's state stays at the end of a run, or removes its default folder if it has none.
+void leave_state_folder(const Options& options, ClientId client);
 
 }  // namespace gossamer

@@ -34,22 +34,19 @@ PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const P
       has_search_(has_line_search(options)),
       most_floats_(most_peer_floats(options, *initial->layout)),
       savers_(count_peers_with_saved_state(options)),
+      schedule_(options),
+      follows_schedule_(options.chosen("server.checkpoint_every") || options.integer("data.clients") == 1),
       model_(std::move(initial)),
-      budget_(options, costs(), lead) {
+      budget_(options,
+              static_cast<double>((share_model_ ? 1 : savers_) * model_->layout->size() * sizeof(float)),
+              lead) {
   if (codistils_) sizes_.emplace();
-}
-
-StateBudget::Costs PeerCheckpoints::costs() const {
-  const std::size_t models = (share_model_ ? 1 : savers_) * model_->layout->size();
-  return {static_cast<double>(models * sizeof(float)),
-          static_cast<double>((has_own_state_ ? savers_ * most_floats_ : models) * sizeof(float))};
 }
 
 void PeerCheckpoints::plan_extra_checkpoint(Round round, const PeerProgress& progress) {
   extra_rounds_.erase(extra_rounds_.begin(), extra_rounds_.upper_bound(progress.version));
   const bool is_wanted = extra_ == Extra::each_round || (extra_ == Extra::once && extra_rounds_.empty());
-  if (!is_wanted || !overdue_.empty()) return;
-  if (!pays_for_extra_ || budget_.pay_for_extra_checkpoint(round)) extra_rounds_.insert(round);
+  if (is_wanted && overdue_.empty()) extra_rounds_.insert(round);
 }
 
 void PeerCheckpoints::cancel_extra_checkpoints(const std::vector<ClientId>& overdue) {
@@ -89,6 +86,7 @@ Result<std::shared_ptr<FloatBuffer>> PeerCheckpoints::decode(const Frame& state)
   const std::size_t sent = state.payload.size() / sizeof(float);
   auto values = std::make_shared<FloatBuffer>(sent > floats && sent <= most_floats_ ? sent : floats);
   if (const auto read = read_floats(state, *values, has_search_ ? floats : sent); !read) return read.fault();
+  if (const auto vectors = split_peer_state(*values, floats); !vectors) return vectors.fault();
   return values;
 }
 
@@ -139,44 +137,35 @@ void PeerCheckpoints::save(CheckpointWriter& writer) const {
   budget_.save(writer);
   if (sizes_) sizes_->save(writer, kSizesSection);
   if (share_model_ && !has_own_state_) return;
-  for (const auto& [client, values] : states_) writer.add_floats(peer_section(client), *values);
+  for (const auto& [client, values] : states_)
+    save_peer_state(writer, client, split_peer_state(*values, model_->values.size()).value());
 }
 
 void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& options, Round version) {
-  const auto floats = [&](const std::string& name) {
-    const auto values = reader.floats(name);
-    const std::size_t most = name != "model" ? most_floats_ : model_->values.size();
-    if (values.size() < model_->values.size() || values.size() > most) {
-      throw FileError("checkpoint: " + name + " has " + std::to_string(values.size()) +
-                      " floats, this model has " + std::to_string(model_->values.size()));
-    }
-    return FloatBuffer(values.begin(), values.end());
-  };
   if (version > 0 && !reader.has(kSizesSection)) sizes_.reset();  // that run has evaluated its first peer
   if (sizes_) sizes_->restore(reader, kSizesSection);
   budget_.restore(reader, version);
   states_round_ = version;
   auto model = std::make_shared<Parameters>(*model_);
-  model->values = floats("model");
+  model->values = reader.read_floats("model");
+  if (model->values.size() != model_->values.size())
+    throw FileError("checkpoint: model has " + std::to_string(model->values.size()) +
+                    " floats, this model has " + std::to_string(model_->values.size()));
   model_ = std::move(model);
   states_.clear();
-  // Count the stored states, to detect a changed number of peers. The settings' digest allows that change
-  // only for an all-reduce, whose checkpoint has every peer's state.
-  std::size_t stored = 0;
-  while (share_model_ && membership::min_peers(options) == 0 &&
-         reader.has(peer_section(static_cast<ClientId>(stored))))
-    ++stored;
-  if (stored > 0 && stored != savers_) {
-    std::vector<std::span<const float>> earlier(stored);
-    for (std::size_t i = 0; i < stored; ++i)
-      earlier[i] = reader.floats(peer_section(static_cast<ClientId>(i)));
+  StoredPeers stored = read_peer_states(reader, options, *model_->layout);
+  const auto joined_state = [](const TrainingState& state) {
+    return std::make_shared<FloatBuffer>(join_peer_state(views_of(state)));
+  };
+  // The settings' digest allows another number of peers only for an all-reduce, whose checkpoint has every
+  // peer's state.
+  if (share_model_ && membership::min_peers(options) == 0 && !stored.empty() && stored.size() != savers_) {
     const auto common =
-        std::make_shared<FloatBuffer>(state_for_new_peer_count(options, *model_->layout, earlier));
+        joined_state(state_for_new_peer_count(options, *model_->layout, std::exchange(stored, {})));
     for (ClientId client = 0; std::cmp_less(client, savers_); ++client) states_[client] = common;
   }
-  for (ClientId client = 0; client < options.integer("data.clients"); ++client) {
-    if (!states_.contains(client) && reader.has(peer_section(client)))
-      states_[client] = std::make_shared<FloatBuffer>(floats(peer_section(client)));
+  for (auto& [client, state] : stored) {
+    if (client < options.integer("data.clients")) states_[client] = joined_state(std::exchange(state, {}));
   }
   has_all_states_ = states_.size() == savers_;
 }

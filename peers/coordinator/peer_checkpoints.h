@@ -3,10 +3,11 @@
 #include <set>
 
 #include "comms/peer_pace.h"
+#include "core/checkpoint_schedule.h"
 #include "core/cohort/client_sizes.h"
 #include "core/versioned_model.h"
+#include "peers/coordinator/evaluation_budget.h"
 #include "peers/coordinator/peer_progress.h"
-#include "peers/coordinator/state_budget.h"
 
 namespace gossamer {
 
@@ -18,15 +19,14 @@ class PeerCheckpoints {
   // round does so.
   enum class Extra { none, once, each_round };
 
-  // `lead` is that of StateBudget.
+  // `lead` is that of EvaluationBudget.
   PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial, Round lead);
 
-  StateBudget& budget() noexcept { return budget_; }
-  const StateBudget& budget() const noexcept { return budget_; }
+  EvaluationBudget& budget() noexcept { return budget_; }
+  const EvaluationBudget& budget() const noexcept { return budget_; }
 
-  void make_extra_checkpoints_free() noexcept { pays_for_extra_ = false; }
   void set_extra_mode(Extra extra) noexcept { extra_ = extra; }
-  // Makes `round` end with an extra checkpoint, if set_extra_mode() asks for one and the budget allows it.
+  // Makes `round` end with an extra checkpoint, if set_extra_mode() asks for one.
   void plan_extra_checkpoint(Round round, const PeerProgress& progress);
   // Cancels the extra checkpoints, and plans none until these peers have sent their states.
   void cancel_extra_checkpoints(const std::vector<ClientId>& overdue);
@@ -75,28 +75,29 @@ class PeerCheckpoints {
 
  private:
   bool must_save_checkpoint(Round round, const PeerProgress& progress) const {
-    return progress.is_final_round(round) || budget_.saves(round);
+    return progress.is_final_round(round) || (follows_schedule_ && schedule_.due(round));
   }
   bool saves(Round round, const PeerProgress& progress) const {
     return must_save_checkpoint(round, progress) || extra_rounds_.contains(round);
   }
-  StateBudget::Costs costs() const;
   std::optional<double> derive_model_from_states();
 
   const bool share_model_;    // an all-reduce leaves all peers with the same model
   const bool has_own_state_;  // a peer's state has more than its model
   const bool codistils_;      // peers learn from each other's outputs, and never mix their models
   const bool has_search_;
-  const std::size_t most_floats_;     // the most floats in one peer's state
-  const std::size_t savers_;          // a checkpoint has the states of this many peers, from peer 0 on
+  const std::size_t most_floats_;  // the most floats in one peer's state
+  const std::size_t savers_;       // a checkpoint has the states of this many peers, from peer 0 on
+  const CheckpointSchedule schedule_;
+  const bool
+      follows_schedule_;  // otherwise states are gathered by time, since they may take longer than rounds
   std::optional<ClientSizes> sizes_;  // set if the largest peer's model stands for all
   std::shared_ptr<const Parameters> model_;
-  StateBudget budget_;
+  EvaluationBudget budget_;
   PeerStates states_;  // from the end of states_round_
   Round states_round_ = 0;
   bool has_all_states_ = false;
   Extra extra_ = Extra::none;
-  bool pays_for_extra_ = true;
   std::set<Round> extra_rounds_;
   std::set<ClientId> overdue_;
 };

@@ -9,6 +9,7 @@
 #include "core/settings/line_search.h"
 #include "peers/elastic/membership.h"
 #include "peers/peer_search.h"
+#include "peers/peer_state.h"
 #include "privacy/privacy_plan.h"
 #include "server/admission.h"
 #include "server/keeper/run_keeper.h"
@@ -256,9 +257,9 @@ SharedFloats PeerCoordinator::start_of(ClientId client) const {
   const auto found = states.find(goal_ ? PeerSearch::peer_that_reports_state(population()) : client);
   if (found == states.end()) return {model(), mean};
   if (pace_.exchanges_together() || !sends_differences(options_)) return {found->second, *found->second};
-  FloatBuffer both = *found->second;
-  both.insert(both.begin() + std::ssize(mean), mean.begin(), mean.end());
-  return SharedFloats::of(std::move(both));
+  PeerVectors all = split_peer_state(*found->second, mean.size()).value();
+  all[Kept::reference] = mean;
+  return SharedFloats::of(join_peer_state(all));
 }
 
 ClientId PeerCoordinator::stand_in_for(ClientId client) const {

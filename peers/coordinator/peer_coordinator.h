@@ -88,8 +88,6 @@ class PeerCoordinator final : public VersionedModel {
   // Plans extra checkpoints for the rounds that follow. Call it before work starts and before each
   // committed().
   void gather_states(Extra extra) noexcept { checkpoints_.set_extra_mode(extra); }
-  // Takes extra checkpoints out of the budget of bytes, for a simulation.
-  void make_extra_checkpoints_free() noexcept { checkpoints_.make_extra_checkpoints_free(); }
   // Returns the frame's bytes, less those that only an extra checkpoint needs.
   std::uint64_t bytes_without_extra_checkpoint(const Frame& frame) const {
     const FrameHeader& header = frame.header;

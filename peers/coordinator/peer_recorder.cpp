@@ -52,10 +52,8 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
   // Time the rounds as overlapping: a peer's report may arrive before the previous round is closed.
   keeper_.times()->set_pace({.lockstep = false});
   coordinator_.limit_grants(keeper_.grants_left());
-  // Gather states in each round at first: it is not known yet how long rounds take, or when a checkpoint is
-  // due.
-  if (keeper_.is_simulated()) coordinator_.make_extra_checkpoints_free();
-  if (keeper_.extra_checkpoints() != nullptr) coordinator_.gather_states(PeerCoordinator::Extra::each_round);
+  // Gather states once at first: it is not known yet how long that and the rounds take.
+  if (keeper_.extra_checkpoints() != nullptr) coordinator_.gather_states(PeerCoordinator::Extra::once);
 }
 
 void PeerRecorder::join(ClientId client) {

@@ -36,7 +36,7 @@ class CompressedMean : public MessageHandler {
   // Get and set the residual, which the next mean takes up. restore() accepts an empty span, as at the start
   // of a run, or a residual of the same length; anything else is `malformed`.
   std::span<const float> left_out() const noexcept { return leftovers_; }
-  virtual Result<std::monostate> restore(std::span<const float> left_out);
+  Result<std::monostate> restore(std::span<const float> left_out);
   // The restored residual is one of this rank's own vector, so the next mean counts it once in any form.
   virtual void treat_residual_as_gathered() {}
   // Returns the parts of the vector to which the residual, left_out(), belongs.

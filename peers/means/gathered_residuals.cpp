@@ -11,7 +11,7 @@ GatheredResiduals gathered_residuals(const Options& options, std::span<const Ten
                                      std::span<const std::size_t> factored, bool has_short_parts) {
   const auto longest =
       static_cast<std::size_t>(options.integer("algorithm.sync_sgd.bucket_kb")) * 1024 / sizeof(float);
-  GatheredResiduals all{{}, has_short_parts ? 1U : 0U};
+  GatheredResiduals all;
   for (const TensorSpec& tensor : tensors) {
     if (tensor.role != TensorRole::parameter || std::ranges::contains(factored, tensor.offset)) continue;
     for_parts(tensor, longest, [&](std::size_t begin, std::size_t count) {

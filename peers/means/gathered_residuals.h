@@ -7,17 +7,12 @@
 #include "compression/compressor.h"
 
 // Stored runs of sync_sgd with compression.all_reduce = auto may have gathered a message per part of each
-// tensor, and so have a residual per part. The first float of a peer's residuals tells their format.
+// tensor, and so have a residual per part.
 namespace gossamer {
-
-// Begins the residuals of parts if short parts were compressed too. Without a mark they were not.
-inline constexpr float kShortPartsMark = -0x1.5a5a5ap127F;
-// Begins the residuals of buckets.
-inline constexpr float kBucketsMark = -0x1.6b6b6cp127F;
 
 struct GatheredResiduals {
   std::vector<StatePiece> pieces;
-  std::size_t floats = 0;  // with the mark
+  std::size_t floats = 0;
 };
 
 // Returns the layout of the parts' residuals. The weights at the offsets `factored` have none.

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "client/trainers/exchange/gradient_parts.h"
+#include "client/trainers/foreign_state.h"
 #include "compression/methods.h"
 #include "compression/state_migration.h"
 #include "core/settings/gradient_exchange.h"
@@ -32,7 +32,6 @@ class BucketMeans final : public GradientMeans {
               int world_size)
       : options_(options),
         tensors_(layout.tensors()),
-        parameters_(layout.parameter_count()),
         factored_(std::move(factored)),
         peers_(static_cast<float>(world_size)),
         masks_(uses_momentum_factor_masking(options)) {
@@ -46,27 +45,22 @@ class BucketMeans final : public GradientMeans {
       buckets_.push_back({std::move(plan), std::move(mean), std::move(values)});
     }
     const auto whole = up_compressors().make(options, layout);
-    is_marked_ = whole->state_floats() > 0 && factored_.has_value();
-    const std::size_t marks = is_marked_ ? 1 : 0;
-    std::vector<StatePiece> stored = whole->state_pieces();
-    for (StatePiece& piece : stored) piece.state_begin += marks;
-    stored_floats_ = padded_memory(marks + whole->state_floats(), parameters_);
+    const std::vector<StatePiece> stored = whole->state_pieces();
+    stored_floats_ = whole->state_floats();
     loading_ = StateMigration(stored, pieces_, kept_);
     storing_ = StateMigration(pieces_, stored, stored_floats_);
   }
 
   void begin_round(ClientId client, Round round, TrainingState& state) override {
     context_ = {.round = round};
-    const auto take = [&](std::size_t floats) {
-      FloatBuffer stored(padded_memory(floats, parameters_), 0.0F);
-      if (!state.empty()) take_memory(state, stored, parameters_, client);
-      return stored;
-    };
-    if (!is_marked_ || state.empty() || state[0].empty() || state[0][0] == kBucketsMark)
-      return restore(loading_.convert(take(stored_floats_)));
-    const GatheredResiduals old =
-        gathered_residuals(options_, tensors_, *factored_, state[0][0] == kShortPartsMark);
-    restore(StateMigration(old.pieces, pieces_, kept_).convert(take(old.floats)));
+    const bool has_short_parts = state.contains(Kept::short_part_residuals);
+    const auto of_parts = state.extract(has_short_parts ? Kept::short_part_residuals : Kept::part_residuals);
+    if (!of_parts)
+      return restore(loading_.convert(kept_vector(state, Kept::residual, stored_floats_, client)));
+    const GatheredResiduals old = gathered_residuals(
+        options_, tensors_, factored_.value_or(std::vector<std::size_t>()), has_short_parts);
+    if (of_parts.mapped().size() < old.floats) throw ForeignState(client);
+    restore(StateMigration(old.pieces, pieces_, kept_).convert(of_parts.mapped()));
     for (const Bucket& bucket : buckets_) bucket.mean->treat_residual_as_gathered();
   }
 
@@ -74,9 +68,7 @@ class BucketMeans final : public GradientMeans {
     FloatBuffer kept;
     for (const Bucket& bucket : buckets_)
       kept.insert(kept.end(), bucket.mean->left_out().begin(), bucket.mean->left_out().end());
-    FloatBuffer stored = storing_.convert(kept);
-    if (is_marked_) stored[0] = kBucketsMark;
-    put_memory(state, stored, parameters_);
+    state[Kept::residual] = storing_.convert(kept);
   }
 
   std::span<float> room(std::size_t offset, std::size_t count) override {
@@ -148,14 +140,12 @@ class BucketMeans final : public GradientMeans {
 
   const Options options_;
   const std::vector<TensorSpec> tensors_;
-  const std::size_t parameters_;
   const std::optional<std::vector<std::size_t>> factored_;
   const float peers_;
   const bool masks_;
   std::vector<Bucket> buckets_;
   std::vector<StatePiece> pieces_;  // the buckets' residuals, which have kept_ floats in all
   std::size_t kept_ = 0, stored_floats_ = 0;
-  bool is_marked_ = false;  // the stored residuals begin with kBucketsMark
   StateMigration loading_, storing_;
   MessageContext context_;
 };

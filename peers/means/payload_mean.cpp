@@ -7,7 +7,6 @@
 #include <string>
 #include <utility>
 
-#include "compression/state_migration.h"
 #include "peers/means/stripes.h"
 
 namespace gossamer {
@@ -29,6 +28,8 @@ bool can_recompress(const Compressor& compressor) {
   return compressor.state_floats() == 0 || compressor.traits().telescopes || compressor.traits().fades;
 }
 
+}  // namespace
+
 std::vector<ParameterLayout> chunk_layouts(const Options& options, const ParameterLayout& layout,
                                            const Topology& topology, int world_size, MeanForm form) {
   if (form == MeanForm::stripes) return cut_into_stripes(options, layout, world_size);
@@ -39,8 +40,6 @@ std::vector<ParameterLayout> chunk_layouts(const Options& options, const Paramet
   for (std::size_t s = 0; s < plan.shards(); ++s) chunks.push_back(plan.layout(s));
   return chunks;
 }
-
-}  // namespace
 
 bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int chunks) {
   return can_recompress(*up_compressors().make(options, layout)) &&
@@ -66,21 +65,17 @@ PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, 
       form_(form),
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       summands_(form == MeanForm::stripes ? static_cast<float>(world_size) : 1),
-      migration_(std::make_shared<StateMigration>()),
       messages_(static_cast<std::size_t>(world_size)) {
   std::size_t begin = 0, state_floats = 0;
   for (const ParameterLayout& chunk : chunk_layouts(options, layout, topology, world_size, form)) {
     chunks_.push_back({up_compressors().make(options, chunk), begin, chunk.size(), state_floats, 0});
-    migration_->add(options, chunk, *chunks_.back().compressor);
     begin += chunk.size();
     state_floats += chunks_.back().compressor->state_floats();
     most_bytes_ = std::max(most_bytes_, most_message_bytes(chunk.size()));
   }
   routes_ = own_routes(layout, topology);
   if (form != MeanForm::gather) reducing_stages_ = routes_.stages.size() / 2;
-  // If older checkpoints need conversion, an extra float tells our residuals from theirs. Their runs may have
-  // used the gather form because of uncompressed chunks.
-  keep_leftovers(state_floats + (migration_->is_needed() ? 1 : 0));
+  keep_leftovers(state_floats);
 }
 
 PayloadMean::PayloadMean(const PayloadMean& unused, const ParameterLayout& layout, const Topology& topology,
@@ -94,19 +89,6 @@ Routes PayloadMean::own_routes(const ParameterLayout& layout, const Topology& to
   const auto world_size = static_cast<int>(messages_.size());
   return form_ == MeanForm::stripes ? routes_of_stripes(layout, chunks_.size(), self_, world_size)
                                     : routes_of_compressed_mean(topology, self_, world_size, form_);
-}
-
-Result<std::monostate> PayloadMean::restore(std::span<const float> stored) {
-  const bool was_gathered = stored.size() + 1 == leftovers().size();
-  if (!migration_->is_needed() || !(was_gathered || stored.size() == migration_->old_floats()))
-    return CompressedMean::restore(stored);
-  if (was_gathered) {
-    treat_residual_as_gathered();
-    std::ranges::copy(stored, leftovers().begin());
-  } else {
-    std::ranges::copy(migration_->convert(stored), leftovers().begin());
-  }
-  return std::monostate{};
 }
 
 void PayloadMean::treat_residual_as_gathered() {

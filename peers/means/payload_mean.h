@@ -10,8 +10,6 @@
 
 namespace gossamer {
 
-class StateMigration;
-
 // A mean of compressed updates, which are either gathered, or recompressed at every hop of the routes. A
 // chunk's residual stays with the rank that compressed it, for the next mean.
 class PayloadMean final : public CompressedMean {
@@ -32,7 +30,6 @@ class PayloadMean final : public CompressedMean {
   SharedBytes outgoing(std::size_t stage, const Send& send) override;
   Result<std::monostate> take(std::size_t stage, const Receive& receive, SharedBytes message) override;
   Result<std::monostate> finish() override;
-  Result<std::monostate> restore(std::span<const float> stored) override;
   void treat_residual_as_gathered() override;
   std::vector<StatePiece> pieces() const override;
 
@@ -66,7 +63,6 @@ class PayloadMean final : public CompressedMean {
   // residual has the same scale as the other residuals.
   float summands_ = 1;
   std::size_t most_bytes_ = 0;
-  std::shared_ptr<StateMigration> migration_;
 
   std::span<float> vector_;
   float own_weight_ = 0;
@@ -75,6 +71,9 @@ class PayloadMean final : public CompressedMean {
   std::vector<SharedBytes> messages_;  // gather: one per rank; reduce_scatter: one per complete chunk
 };
 
+// Returns the chunks that a PayloadMean of this form compresses.
+std::vector<ParameterLayout> chunk_layouts(const Options& options, const ParameterLayout& layout,
+                                           const Topology& topology, int world_size, MeanForm form);
 // Returns whether partial means may be recompressed, and the layout can be cut into `chunks` chunks.
 bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int chunks);
 // Returns the cost of a PayloadMean. `form` must be gather, reduce_scatter or stripes.

@@ -14,6 +14,7 @@
 #include "core/metrics/emulation_note.h"
 #include "core/settings/agreed_digest.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/site_ledger.h"
 #include "core/text/text.h"
 #include "peers/process/peer_process_exchange.h"
 
@@ -46,8 +47,7 @@ PeerProcess::PeerProcess(const Options& options, const FederatedData& data)
       client_(options, data),
       topology_(topologies().make(options)),
       budget_(std::make_shared<AnswerBook>(options)) {
-  if (!options.given("client.state_dir"))
-    budget_->store_in(options.text("client.state_dir"));  // a real site's
+  if (!options.given("client.state_dir")) budget_->store_in(ledger_dir_of(options));  // a real site's
 }
 
 std::string PeerProcess::run(PeerPlace place) {
@@ -196,6 +196,10 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   training_ = false;
   device_s_ += paced;
   last_heard_ = Clock::now();  // time spent training does not count as the recorder's silence
+  if (!*update && update->fault().code == FailureCode::raised && place_.is_site) {
+    log_error(update->fault().reason);
+    return perform(protocol_->failed(work.client, kWithheldReason));
+  }
   if (!*update) return perform(protocol_->failed(work.client, update->fault()));
   if (!budget_->begin_update(work.client, work.round))
     return perform(
@@ -395,7 +399,7 @@ void PeerProcess::handle_loss(const Fault& fault) {
   if (fault.peer < 0) {
     if (end_) return;
     if (sums_ && place_.register_again) return register_again(fault);
-    throw RunError("the server is lost: " + fault.reason);
+    throw RunError("the server is lost, or has dropped this peer after a silence: " + fault.reason);
   }
   // The recorder warns of real losses. A neighbour that hears of the end first disconnects too.
   if (!end_ && !protocol_->has_completed_run() && !protocol_->is_lost(fault.peer))

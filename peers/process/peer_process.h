@@ -43,6 +43,7 @@ struct PeerPlace {
   std::function<bool(std::optional<Round> completed)> register_again{};
   // Returns the last round that the recorder has closed. Set together with `record`.
   std::function<Round()> recorded_round{};
+  bool is_site = false;  // not a rank of mpirun
   // Other work of this process; called whenever it looks for frames, also within a step.
   std::function<void()> between_frames{};
   // Returns how long a client's round of training has to last, with devices.emulated.

@@ -21,11 +21,9 @@ constexpr std::chrono::milliseconds kLongestSumWait{5};
 
 void PeerProcess::start_elastic_sums() {
   const auto read_state = [this] {
-    const auto model = protocol_->model_of(self()).values();
-    FloatBuffer all(model.begin(), model.end());
-    for (const FloatBuffer& part : protocol_->state_of(self()))
-      all.insert(all.end(), part.begin(), part.end());
-    return all;
+    PeerVectors all = views_of(protocol_->state_of(self()));
+    all[Kept::model] = protocol_->model_of(self()).values();
+    return join_peer_state(all);
   };
   const auto tell = [this](const membership::Answer& answer) {
     place_.network->tell(membership::encode(run_id_, answer));
@@ -104,12 +102,8 @@ void PeerProcess::restart_from_model(const Frame& model) {
   perform(protocol_->heard(model));
   if (model.header.sequence != kStateOfAnotherPeer) return;
   if (RepeatableMean* const mean = protocol_->repeatable_mean(self())) static_cast<void>(mean->restore({}));
-  TrainingState& state = protocol_->state_of(self());
-  if (!compresses_gradients(options_) || state.empty()) return;
-  const StepPlan plan(options_, client_.model(), *topology_,
-                      static_cast<int>(options_.integer("data.clients")));
-  plan.settings_of(0).means->begin_round(self(), 0, state);  // takes the residuals out
-  plan.settings_of(0).means->end_round(state);               // puts zeros in
+  std::erase_if(protocol_->state_of(self()),
+                [](const auto& kept) { return kept.first != Kept::moments && kept.first != Kept::steps; });
 }
 
 // Handles the frames that concern the membership. Returns whether the frame needs no further handling.

@@ -91,7 +91,8 @@ std::optional<Result<Update>> SplitDevice::train(const Assignment& work, const A
     if (edge.is_asking) throw;
     const std::string who = "client " + std::to_string(work.client) + ", round " + std::to_string(work.round);
     const std::string cause = first_line_of(error);
-    return Fault{FaultKind::failed, cause.starts_with(who) ? cause : who + ": " + cause};
+    return Fault{FaultKind::failed, cause.starts_with(who) ? cause : who + ": " + cause, -1,
+                 dynamic_cast<const Error*>(&error) != nullptr ? FailureCode::none : FailureCode::raised};
   }
 }
 

@@ -196,6 +196,7 @@ def join(address: str | None, model: object = None, *, examples: int | None = No
             raise UsageError("both evaluate and evaluate_client are given; leave one out")
         evaluate_client = evaluation.model_evaluator(evaluate, model)
     count = None if examples is None else checked_count("examples", examples, 0)
-    settings: Config = [config, None if address is None else {"server.connect": address}]
+    script = getattr(sys.modules.get("__main__"), "__file__", os.curdir)  # a notebook has none
+    settings: Config = [{"site.script": script}, config, None if address is None else {"server.connect": address}]
     return Client(lambda: Handle("join", settings, evaluate_client is not None), model, count, roles, evaluate_client,
                   finished)

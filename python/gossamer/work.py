@@ -38,11 +38,14 @@ class Source(Protocol):
 _warned_of_start: weakref.WeakSet[Source] = weakref.WeakSet()
 
 
-def format_exception(error: BaseException) -> str:
-    """Returns an exception and its traceback in one line, innermost frame first, since long lines are cut."""
+def format_exception(error: BaseException, with_text: bool = True) -> str:
+    """Returns an exception and its traceback in one line, innermost frame first, since long lines are cut.
+
+    A real site sends it without the text, which may quote a row.
+    """
     frames = [f"{os.path.basename(frame.f_code.co_filename)}:{line} in {frame.f_code.co_name}"
               for frame, line in traceback.walk_tb(error.__traceback__)]
-    return f"{type(error).__name__}: {error} (at {', from '.join(reversed(frames))})"
+    return f"{type(error).__name__}{f': {error}' if with_text else ''} (at {', from '.join(reversed(frames))})"
 
 
 def _is_result_dropped(method: str) -> bool:
@@ -325,7 +328,7 @@ class Work:
         if self.is_answered or os.getpid() != self._process:
             return None
         if not is_private_run(self.config) or self._lots:
-            self.fail(format_exception(error))
+            self.fail(format_exception(error, with_text=False))
             return None
         logger.error("%s has failed; the run is private, so the server is not told", self, exc_info=error)
         self.fail(type(error).__name__)

@@ -24,6 +24,8 @@ class Claims {
   explicit Claims(const Transport& transport) : transport_(transport) {}
 
   Answer judge(const Holder& holder, const Message& hello);
+  // Returns whether the holder was heard after this connection's first hello, and so is another process.
+  bool is_alive(const Holder& holder, const Message& hello);
 
  private:
   const Transport& transport_;

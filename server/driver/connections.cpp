@@ -71,6 +71,9 @@ Connections::News Connections::check_hello(Message message) {
   ClientId client = message.frame.header.client;
   if (client == kUnassignedClient && rules_.assigns_ids) {
     client = choose_client_id_for(message.from);
+    // It may be the restart of a client whose loss has not been noticed yet, and keeps asking.
+    const auto is_silent = [&](const auto& seat) { return !claims_.is_alive(seat.second, message); };
+    if (client == kUnassignedClient && std::ranges::any_of(seats_, is_silent)) return {};
     if (client == kUnassignedClient)
       return refused("all data.clients = " + std::to_string(rules_.population) + " ids are taken");
   }

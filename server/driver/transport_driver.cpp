@@ -48,6 +48,12 @@ TimeBook::Pace pace_below(const Coordinator& coordinator, const Options& options
   return {std::max<std::int64_t>(cohort, 1), lockstep};
 }
 
+// Without that rank's clients, the job would finish as if nothing had happened.
+void end_job_if_rank_has_stopped(const Frame& frame) {
+  if (frame.header.type != FrameType::leave || !decode_text(frame).value_or("").ends_with("signal")) return;
+  throw RunError("the rank of client " + std::to_string(frame.header.client) + " was stopped by a signal");
+}
+
 // Clients that share a process or a link get their turns in the order of sending.
 SendModel in_fair_order(SendModel send, const Options& options) {
   const auto seed = static_cast<std::uint64_t>(options.integer("run.seed"));
@@ -121,6 +127,7 @@ void TransportDriver::take_up(Journal& journal) {
 std::string TransportDriver::drive(const std::function<bool()>& stop_requested) {
   try {
     while (!finish_ && !stop_requested()) step();
+    is_stopping_ = true;
     const Clock::time_point last = Clock::now() + kLastRoundTime;
     while (!finish_ && unjournaled_ != nullptr && !unjournaled_->try_to_stop(run_->coordinator()) &&
            Clock::now() < last)
@@ -216,7 +223,10 @@ void TransportDriver::listen_to_parent(Clock::time_point& wake) {
     for (const ClientId child : connections_->clients())
       states_->welcome(child, run_->coordinator().version());
   }
-  parent_->answer_show([this](Round version) { states_->save(version); });
+  parent_->answer_show([this](Round version) {
+    if (parent_->checkpoint_dir().empty()) return states_->announce(version);
+    states_->save(version);
+  });
 }
 
 void TransportDriver::take(Result<Message> received) {
@@ -232,14 +242,17 @@ void TransportDriver::take(Result<Message> received) {
                  [](std::monostate) {},
                  [&](const Connections::Applicant& applicant) { admit(applicant); },
                  [&](Frame frame) {
+                   if (!settings_.farewell && !is_stopping_) end_job_if_rank_has_stopped(frame);
                    if (settings_.store) frame = settings_.store->keep(std::move(frame));
                    hear(events_->take(frame), true);
                  },
                  [&](const Connections::Lost& lost) {
-                   for (const ClientId client : lost.clients) hear(events_->lose(client, lost.reason), wait_.is_final_loss(lost.code));
+                   for (const ClientId client : lost.clients)
+                     hear(events_->lose(client, lost.reason), wait_.is_final_loss(lost.code));
                  },
                  [&](const Connections::Garbled& bad) {
-                   for (const ClientId client : bad.clients) hear(events_->expel(client, 0, bad.reason), true);
+                   for (const ClientId client : bad.clients)
+                     hear(events_->expel(client, 0, bad.reason), true);
                  },
              },
              connections_->take(std::move(received)));

@@ -90,6 +90,7 @@ class TransportDriver {
   RunKeeper* unjournaled_ = nullptr;    // the keeper of a root without a journal
   std::shared_ptr<StallWatch> stalls_;  // null unless avoids_stalled_ranks()
   bool have_stalls_changed_ = false;    // since the coordinator was told
+  bool is_stopping_ = false;
   std::optional<JournaledRun> run_;
   std::optional<Connections> connections_;
   std::optional<RemoteStates> states_;

@@ -37,6 +37,11 @@ bool BestRound::looks_at(const RoundMetrics& metrics) const noexcept {
 }
 
 std::string BestRound::why_metric_is_missing(const RoundMetrics& metrics) const {
+  const Metric* const known = metric_.measure();
+  if (metrics.measures.classes > 1 && !metrics.sites.empty() && known != nullptr &&
+      known->target == Metric::Target::classes)
+    return ", since the sites have too few test examples to tell their scores (use run.metric = loss), or "
+           "the outputs are not numbers";
   if (metrics.measures.classes > 0 || metrics.measures.are_of_numbers())
     return ", since the test examples have one class or value, or the outputs are not numbers";
   std::vector<std::string> names;

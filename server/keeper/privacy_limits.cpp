@@ -42,8 +42,8 @@ std::string explain_limit(const std::string& name, const Options& options, const
            " from the data, which privacy does not cover; its model shows that";
   if (name == "clients")
     return chosen("data.clients") +
-           "the list of clients is found in the data, which privacy does not cover: their number, and "
-           "cohorts that are drawn from run.seed, tell who is on it";
+           "epsilon does not hide which clients there are, since the data names them; that is harmless if "
+           "their names are public, as hospitals' are, but not if each is a person";
   if (name == "initial")
     return chosen("model.initial") +
            "epsilon does not cover that model; if it was trained on the same data, add its epsilon, and "

@@ -15,6 +15,7 @@
 #include "core/settings/not_covered.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
+#include "server/keeper/best_files.h"
 #include "server/keeper/changed_keys.h"
 #include "server/keeper/privacy_limits.h"
 #include "server/keeper/time_book.h"
@@ -279,6 +280,8 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   }
   summary.metric = best_round_.metric().name;
   if (summary.metric == "accuracy" && summary.final_measures.are_of_numbers()) summary.metric = "r2";
+  if (summary.metric == "auc" && !summary.final_measures.auc && summary.final_measures.mean_site_auc)
+    summary.metric = "mean_site_auc";
   if (const BestRound::Record& best = best_round_.best(); best.round > 0 && !tests_on_protected_rows()) {
     summary.best_round = best.round;
     summary.best_metric = best.value;
@@ -322,6 +325,7 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
   best_round_.restore(reader, *recorder_);
   if (reader.has(kBestSection) && best_round_.best().round > 0)
     best_ = std::make_shared<Parameters>(Parameters{nullptr, reader.read_floats(kBestSection)});
+  if (!has_copied_shards(options_)) restore_best_files(folder_, best_round_.best().round);
   // The checkpoint's round may have ended the run.
   if (*round < rounds_ && best_round_.is_evaluation_round(*round)) {
     if (has_reached_target(options_, recorder_state_from_json(reader.text("history"))))
@@ -433,6 +437,7 @@ void RunKeeper::save_best(const VersionedModel& subject) {
 void RunKeeper::checkpoint(VersionedModel& subject, std::uint64_t client_files) {
   // First all that the checkpoint refers to.
   save_best(subject);
+  if (!best_ && !has_copied_shards(options_)) keep_best_files(folder_, best_round_.best().round);
   recorder_->sync();
   CheckpointWriter writer;
   writer.add_pod(kDigestSection, digest_);

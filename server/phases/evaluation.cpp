@@ -11,7 +11,7 @@
 #include "core/error.h"
 #include "core/metrics/followed_metric.h"
 #include "core/metrics/metric_reductions.h"
-#include "core/metrics/site_report.h"
+#include "core/metrics/site_curves.h"
 #include "core/rng.h"
 #include "core/settings/run_kind.h"
 #include "core/text/printable.h"
@@ -71,6 +71,7 @@ void check_initial_evaluation(const Options& options) {
 void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetrics& metrics, Actions& actions,
                         const MetricReductions& reductions) {
   Evaluation all;
+  SiteCurves curves;
   metrics.absent_clients = clients;
   for (const auto& [client, answer] : answers) {
     if (!answer.info.notes.get<AccuracyReport>()) continue;  // the client skipped the evaluation
@@ -82,20 +83,24 @@ void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetri
       continue;
     }
     --metrics.absent_clients;
-    const auto& [name, evaluation] = report.value();
+    const std::string& name = report.value().name;
+    const Evaluation& evaluation = report.value().evaluation;
     if (evaluation.count == 0) continue;
     all += evaluation;
+    curves.add(report.value());
     const NamedMetrics named = named_metrics_of(answer.info.notes);
     reductions.add(all.metrics, named);
     keep_site_metrics(metrics.site_test_named, client, named, all.metrics);
     if (evaluation.has_accuracy) metrics.client_accuracy[client] = evaluation.accuracy();
     metrics.sites.push_back(
-        {name.empty() ? std::to_string(client) : printable(name), client, measures_of(evaluation)});
+        {name.empty() ? std::to_string(client) : printable(name), client, measures_of(report.value())});
   }
   if (!all.metrics.empty())
     for (const SiteMeasures& site : metrics.sites) metrics.site_test_named.try_emplace(site.client);
   make_names_unique(metrics.sites);
-  if (all.count > 0) set_measures(metrics, all);
+  if (all.count == 0) return;
+  set_measures(metrics, all);
+  curves.set_in(metrics.measures);
   // Each client's R^2 is relative to its own variance, so their mean is not that of all rows.
   if (const std::optional<double> r2 = metrics.measures.r2)
     metrics.test_accuracy = std::isfinite(*r2) ? *r2 : 0;

@@ -49,7 +49,7 @@ Actions ParentLink::take(const Frame& frame, Seconds now) {
       }
       return {};
     case FrameType::show:
-      if (!checkpoint_dir_.empty()) to_save_ = frame.header.round;
+      to_save_ = frame.header.round;
       return {};
     case FrameType::model: {
       const auto model = decode_model(frame);

@@ -19,8 +19,8 @@ struct Hosted {
   float count(Round round, ClientId client = 0) {
     const Assignment work = work_in(host.open(request(client, round)));
     TrainingState& state = work.state->training;
-    if (state.empty()) state.emplace_back(1, 0.0F);
-    return floats_in(host.close(work, update_of(Floats(4, ++state[0][0]))).value().first)[0];
+    state.try_emplace(Kept::steps, 1, 0.0F);
+    return floats_in(host.close(work, update_of(Floats(4, ++state[Kept::steps][0]))).value().first)[0];
   }
 
   Options options;
@@ -101,7 +101,7 @@ TEST(ClientHost, StatesOutliveTheProcessInTheirFolder) {
   for (Round round = 1; round <= 3; ++round) first.count(round);
 
   Hosted second(keys, true);
-  EXPECT_EQ(second.host.states().after(0, 3)->training.at(0).at(0), 3);
+  EXPECT_EQ(second.host.states().after(0, 3)->training.at(Kept::steps).at(0), 3);
   EXPECT_EQ(second.count(4), 4);
   EXPECT_EQ(second.count(4, 1), 1);
 }

@@ -24,8 +24,7 @@ ClientState state_of(std::uint64_t seed, std::size_t floats = kStateFloats, std:
     for (float& x : values) x = static_cast<float>(rng.normal());
   };
   ClientState state;
-  state.training.resize(vectors);
-  for (FloatBuffer& values : state.training) fill(values);
+  for (std::size_t i = 0; i < vectors; ++i) fill(state.training[i == 0 ? Kept::model : Kept::public_copy]);
   fill(state.compression);
   return state;
 }
@@ -129,7 +128,8 @@ TEST(ClientStates, ACheckpointHoldsAllAndAnyBudgetTakesItUp) {
   for (const std::uint64_t budget : {0UL, 7 * kStateBytes, ClientStates::kNoLimit}) {
     ClientStates resumed(budget, folder / "resumed");
     resumed.put(100, state_of(100));
-    resumed.load(CheckpointReader(folder / "a.ckpt"));
+    resumed.load(CheckpointReader(folder / "a.ckpt"), Options(std::make_shared<OptionSchema>()),
+                 ParameterLayout({}));
     EXPECT_LE(resumed.resident_bytes(), budget);
     EXPECT_EQ(resumed.copy(100), ClientState{});
     for (ClientId client = 0; client < 8; ++client)

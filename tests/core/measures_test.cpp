@@ -5,8 +5,9 @@
 
 #include <cmath>
 #include <limits>
+#include <ranges>
 
-#include "core/metrics/site_report.h"
+#include "core/metrics/site_curves.h"
 #include "core/rng.h"
 
 namespace gossamer {
@@ -31,10 +32,26 @@ Evaluation scored_rows(const std::vector<float>& positives, const std::vector<fl
   return evaluation;
 }
 
-Evaluation after_the_wire(const Evaluation& evaluation) {
-  const ByteBuffer bytes = SiteReport{"site", evaluation}.encode();
+SiteReport report_of(const Evaluation& evaluation, std::int64_t rows = 0) {
+  const ByteBuffer bytes = SiteReport{"site", evaluation, rows}.encode();
   EXPECT_LE(bytes.size(), SiteReport::most_bytes(std::ssize(evaluation.classes)));
-  return SiteReport::decode(AccuracyReport::of(evaluation), bytes).value().evaluation;
+  return SiteReport::decode(AccuracyReport::of(evaluation), bytes).value();
+}
+
+Evaluation after_the_wire(const Evaluation& evaluation) { return report_of(evaluation).evaluation; }
+
+Measures pooled_measures(const std::vector<Evaluation>& sites) {
+  SiteCurves curves;
+  for (const Evaluation& site : sites) curves.add(report_of(site));
+  Measures measures;
+  curves.set_in(measures);
+  return measures;
+}
+
+std::vector<float> normal_scores(Rng& rng, std::size_t count, double mean, double scale = 1) {
+  std::vector<float> scores(count);
+  for (float& score : scores) score = static_cast<float>(scale * (mean + rng.normal()));
+  return scores;
 }
 
 TEST(Measures, OfTwoClassesWithTies) {
@@ -47,17 +64,19 @@ TEST(Measures, OfTwoClassesWithTies) {
 }
 
 TEST(Measures, SitesWithOneClassHaveNoAucButCountTogether) {
-  Evaluation all = after_the_wire(scored_rows({2, -1}, {}));
-  EXPECT_FALSE(measures_of(all).auc);
-  EXPECT_FALSE(measures_of(all).average_precision);
-  all += after_the_wire(scored_rows({}, {1, -3}));
-  EXPECT_EQ(measures_of(all).auc, 0.75);
+  Rng rng(1, Purpose::test);
+  const Evaluation ill = scored_rows(normal_scores(rng, 400, 1), {}),
+                   well = scored_rows({}, normal_scores(rng, 400, 0));
+  EXPECT_FALSE(measures_of(report_of(ill)).auc);
+  EXPECT_FALSE(measures_of(report_of(ill)).average_precision);
+  EXPECT_NEAR(pooled_measures({ill, well}).auc.value_or(0),
+              measures_of(Evaluation(ill) += well).auc.value_or(0), 0.005);
 }
 
 TEST(Measures, AreNotSetIfTheyWouldLeaveExamplesOut) {
   Evaluation without_a_score = scored_rows({2, 1}, {0});
   without_a_score.scores[1].positives.pop_back();
-  EXPECT_FALSE(measures_of(after_the_wire(without_a_score)).auc);
+  EXPECT_FALSE(measures_of(without_a_score).auc);
   Evaluation all = scored_rows({2, 1}, {0});
   all += Evaluation{1, 1, 2};
   EXPECT_FALSE(measures_of(all).balanced_accuracy);
@@ -78,26 +97,72 @@ TEST(Measures, OfNumbersAreThoseOfThePooledRows) {
 
 TEST(SiteReport, KeepsTheAreasOfLargeSitesAtAnyScale) {
   struct Case {
-    double offset, scale, apart;
-    std::size_t positives;
+    double scale, apart;
+    std::size_t positives, negatives;
+    double tolerance;
   };
-  for (const Case& one : {Case{0, 1, 1, 9000}, Case{0, 1e30, 1, 9000}, Case{5, 1e-6, 1, 9000},
-                          Case{0, 1e-30, 0, 1500}, Case{0, 1, 3, 20}}) {
+  for (const Case& one :
+       {Case{1, 1, 9000, 30'000, 0.002}, Case{1e30, 1, 9000, 30'000, 0.002},
+        Case{1e-30, 0, 1500, 30'000, 0.002}, Case{1, 1, 200, 200, 0.005}, Case{1, 2, 40, 360, 0.005}}) {
     Rng rng(1, Purpose::compression);
-    Evaluation exact, sent;
+    Evaluation exact;
+    std::vector<Evaluation> sites;
     for (const double site : {0.0, 0.5, 1.0}) {
-      std::vector<float> positives(one.positives), negatives(30'000);
-      for (float& score : positives)
-        score = static_cast<float>(one.offset + one.scale * (rng.normal() + site + one.apart));
-      for (float& score : negatives)
-        score = static_cast<float>(one.offset + one.scale * (rng.normal() + site));
-      exact += scored_rows(positives, negatives);
-      sent += after_the_wire(scored_rows(positives, negatives));
+      const std::vector<float> positives = normal_scores(rng, one.positives, site + one.apart, one.scale);
+      exact += sites.emplace_back(scored_rows(positives, normal_scores(rng, one.negatives, site, one.scale)));
     }
-    const CurveAreas right = curve_areas(exact.scores[1]), found = curve_areas(sent.scores[1]);
-    EXPECT_LT(sent.scores[1].negatives.size(), 3 * 700U);
-    EXPECT_NEAR(found.auc, right.auc, 0.002) << one.scale;
-    EXPECT_NEAR(found.average_precision, right.average_precision, 0.002) << one.scale;
+    const CurveAreas right = curve_areas(exact.scores[1]);
+    const Measures found = pooled_measures(sites);
+    EXPECT_NEAR(found.auc.value_or(0), right.auc, one.tolerance) << one.scale << ' ' << one.positives;
+    EXPECT_NEAR(found.average_precision.value_or(0), right.average_precision,
+                one.positives < 1000 ? 0.05 : 0.002)
+        << one.positives;
+  }
+}
+
+TEST(SiteReport, HasNoBinOfFewerThanTwentyRowsAndNoLoneScore) {
+  Rng rng(2, Purpose::test);
+  for (std::size_t rows = 2; rows < 3000; rows += 1 + rows / 4) {
+    std::vector<float> positives = normal_scores(rng, rows / 3 + 1, 1);
+    const std::vector<float> negatives = normal_scores(rng, rows - positives.size(), 0);
+    positives.front() = 100;
+    const Evaluation site = scored_rows(positives, negatives);
+    const SiteReport report = report_of(site);
+    EXPECT_EQ(report.bins.empty(), rows < 40) << rows;
+    for (const RowBin& bin : report.bins | std::views::join)
+      EXPECT_GE(bin.positives + bin.negatives, 20U) << rows;
+    EXPECT_EQ(report.auc,
+              std::min(positives.size(), negatives.size()) >= 5 ? measures_of(site).auc : std::nullopt)
+        << rows;
+    positives.front() = 12345;
+    EXPECT_EQ((SiteReport{"", site}.encode()), (SiteReport{"", scored_rows(positives, negatives)}.encode()))
+        << rows;
+  }
+}
+
+TEST(SiteReport, CountsRowsAndNotTheirLabels) {
+  Rng rng(3, Purpose::test);
+  const Evaluation labels = scored_rows(normal_scores(rng, 300, 1), normal_scores(rng, 700, 0));
+  const SiteReport of_ten_each = report_of(labels, 100), of_few_rows = report_of(labels, 4);
+  ASSERT_EQ(of_ten_each.bins.size(), 1U);
+  for (const RowBin& bin : of_ten_each.bins[0]) EXPECT_GE(bin.positives + bin.negatives, 200U);
+  EXPECT_TRUE(of_few_rows.bins.empty());
+  EXPECT_FALSE(of_few_rows.auc);
+}
+
+TEST(SiteCurves, GiveTheMeanOfTheSitesIfBinsAreTooCoarse) {
+  Rng rng(4, Purpose::test);
+  // Small sites, and large ones whose scores lie within one step of the grid.
+  for (const auto& [rows, mean] : {std::pair{30UL, 0.0}, {3000UL, 1e5}}) {
+    const Evaluation small = scored_rows(normal_scores(rng, rows, mean + 1), normal_scores(rng, rows, mean)),
+                     large =
+                         scored_rows(normal_scores(rng, rows, mean + 2), normal_scores(rng, 3 * rows, mean));
+    const Measures measures = pooled_measures({small, large, scored_rows({1, 2}, {0})});
+    EXPECT_FALSE(measures.auc);
+    EXPECT_FALSE(measures.average_precision);
+    EXPECT_DOUBLE_EQ(measures.mean_site_auc.value_or(0),
+                     (measures_of(small).auc.value_or(0) + 2 * measures_of(large).auc.value_or(0)) / 3);
+    EXPECT_TRUE(headline(measures, find_metric("auc")).starts_with("mean site AUC 0."));
   }
 }
 
@@ -110,14 +175,19 @@ TEST(SiteReport, HasTheTopFiveOnlyIfAllLabelsWereRanked) {
 }
 
 TEST(SiteReport, TheLargestSiteFitsItsBins) {
-  ScoreHistogram histogram;
-  for (int i = 0; i < 4000; ++i) histogram.push_back({static_cast<float>(i), i < 3000 ? 1'430'000U : 1U});
-  EXPECT_LE(condense_histogram(histogram).size(), kMostScoreBins);
-  EXPECT_EQ(example_count(condense_histogram(histogram)), example_count(histogram));
+  ClassScores scores;
+  for (int i = 0; i < 8000; ++i)
+    scores.positives.push_back({std::exp2(static_cast<float>(i) / 100), i < 3000 ? 1'430'000U : 20U});
+  const RowBins bins = bins_of_rows(scores, kLeastBinRows);
+  EXPECT_LE(bins.size(), kMostRowBins);
+  EXPECT_EQ(
+      std::ranges::fold_left(bins | std::views::transform(&RowBin::positives), std::int64_t{0}, std::plus()),
+      example_count(scores.positives));
 }
 
 TEST(SiteReport, IsRefusedIfCutLengthenedOrAtOddsWithItsTotals) {
-  const Evaluation evaluation = scored_rows({3, 1, 1}, {2, -1});
+  Rng rng(5, Purpose::test);
+  const Evaluation evaluation = scored_rows(normal_scores(rng, 30, 1), normal_scores(rng, 40, 0));
   const AccuracyReport totals = AccuracyReport::of(evaluation);
   ByteBuffer bytes = SiteReport{"north", evaluation}.encode();
   EXPECT_EQ(SiteReport::decode(totals, bytes).value().name, "north");
@@ -129,8 +199,6 @@ TEST(SiteReport, IsRefusedIfCutLengthenedOrAtOddsWithItsTotals) {
   EXPECT_TRUE(SiteReport::decode(totals, {}));
   bytes.push_back(std::byte{0});
   EXPECT_FALSE(SiteReport::decode(totals, bytes));
-  const Evaluation infinite = scored_rows({std::numeric_limits<float>::infinity()}, {0});
-  EXPECT_FALSE(SiteReport::decode(AccuracyReport::of(infinite), SiteReport{"", infinite}.encode()));
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "core/metrics/measures.h"
-#include "core/metrics/site_report.h"
+#include "core/metrics/site_curves.h"
 #include "server/phases/answer_bundle.h"
 #include "tests/fuzz/require.h"
 
@@ -33,7 +33,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (!report) return 0;
   gossamer::Evaluation all = report.value().evaluation;
   all += report.value().evaluation;
-  const gossamer::Measures measures = gossamer::measures_of(all);
+  gossamer::Measures measures = gossamer::measures_of(all);
+  gossamer::SiteCurves curves;
+  gossamer::SiteReport large = report.value();
+  large.rows = 1000;  // so that its bins are pooled
+  curves.add(large);
+  curves.add(large);
+  curves.set_in(measures);
   for (const auto& share :
        {measures.auc, measures.average_precision, measures.balanced_accuracy, measures.f1})
     gossamer::require(share.value_or(0) >= 0 && share.value_or(0) <= 1 + 1e-9);

@@ -23,7 +23,7 @@ class QuadraticClients final : public VirtualClients {
             algorithms().make(options)->make_trainer(options, std::make_unique<testing::Quadratic>(0.F))) {
     for (const Problem& problem : kProblems) examples_.push_back(testing::quadratic(problem.a, problem.b));
   }
-  float x(std::size_t client) const { return states_[client].at(0)[0]; }
+  float x(std::size_t client) const { return states_[client].at(Kept::model)[0]; }
 
   std::int64_t examples(ClientId) const override { return 1; }
   std::size_t ahead() const override { return 1; }

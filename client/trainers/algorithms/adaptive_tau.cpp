@@ -38,9 +38,6 @@ class AdaptiveTauTrainer final : public LocalTrainer {
   Update train(std::span<const float> global, const TrainTask& task) override {
     TrainingState& state = *task.state;
     const std::size_t trained = here_.size();
-    if (!state.empty() && state[0].size() != global.size()) {
-      throw ForeignState(task.client);
-    }
     TauReport report;
     const auto guard = work_.begin_at(global, task);
     const std::int64_t steps = work_.steps();
@@ -48,10 +45,11 @@ class AdaptiveTauTrainer final : public LocalTrainer {
       report.loss = static_cast<double>(work_.look(here_));
       add_to_sketch(here_, 0, report.gradient);
     }
-    if (steps > 0 && !state.empty()) {
-      work_.workspace().put(state[0], work_.weights());
+    if (steps > 0 && state.contains(Kept::model)) {
+      const std::span<const float> last = kept_vector(state, Kept::model, global.size(), task.client);
+      work_.workspace().put(last, work_.weights());
       const auto loss = static_cast<double>(work_.look(there_));
-      const double distance = norm_of_difference(std::span(state[0]).first(trained), global.first(trained));
+      const double distance = norm_of_difference(last.first(trained), global.first(trained));
       if (distance > 0) {
         report.rho = std::abs(loss - report.loss) / distance;
         report.beta = norm_of_difference(there_, here_) / distance;
@@ -73,10 +71,9 @@ class AdaptiveTauTrainer final : public LocalTrainer {
       report.step_s = step_s;
       std::ranges::fill(update.values, 0.0F);
       update.info.train_loss = 0;
-      state.clear();
+      state.erase(Kept::model);
     } else {
-      state.resize(1);
-      state[0].assign(weights.begin(), weights.end());
+      state[Kept::model].assign(weights.begin(), weights.end());
     }
     update.info.notes.set(report);
     return update;

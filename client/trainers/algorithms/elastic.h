@@ -39,11 +39,9 @@ class ElasticTrainer : public LocalTrainer {
   void open_state(const TrainTask& task, std::span<const float> centre) const;
   // The steps of a round, the first one together with x_i -= factor * offset.
   void work(const TrainTask& task, std::span<const float> offset, float factor);
-  FloatBuffer& pull_of(TrainingState& state) const { return state.at(state.size() - 2); }
 
   const float alpha_;
   const bool on_request_, has_velocity_;
-  std::vector<std::size_t> more_;  // lengths of the vectors behind x_i, which start at 0
 };
 
 }  // namespace gossamer

@@ -23,10 +23,7 @@ class FedDynTrainer final : public LocalTrainer {
   Update train(std::span<const float> global, const TrainTask& task) override {
     const std::size_t trained = anchor_.size();
     const std::span<const float> common = global.last(trained);
-    TrainingState& state = *task.state;
-    if (state.empty()) state.emplace_back(trained, 0.0F);
-    if (state.size() != 1 || state[0].size() != trained) throw ForeignState(task.client);
-    const std::span<float> own = state[0];
+    const std::span<float> own = kept_vector(*task.state, Kept::update_sum, trained, task.client);
     // The linear and the proximal term together equal one proximal term around this anchor.
     for (std::size_t i = 0; i < trained; ++i) anchor_[i] = global[i] + own[i];
 

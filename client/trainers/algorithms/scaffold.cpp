@@ -22,10 +22,7 @@ class ScaffoldTrainer final : public LocalTrainer {
   Update train(std::span<const float> global, const TrainTask& task) override {
     const std::size_t trained = correction_.size();
     const std::span<const float> common = global.last(trained);
-    TrainingState& state = *task.state;
-    if (state.empty()) state.emplace_back(trained, 0.0F);
-    if (state.size() != 1 || state[0].size() != trained) throw ForeignState(task.client);
-    const std::span<float> own = state[0];
+    const std::span<float> own = kept_vector(*task.state, Kept::control_variate, trained, task.client);
     subtract(common, own, correction_);
 
     const Workspace::Staged staged = work_.workspace().stage(correction_);

@@ -107,7 +107,8 @@ class Command(contextlib.ExitStack):
     def run(self) -> None:
         nodes.set_global_sender(nodes.SERVER_NODE)
         if self._args.join and self._args.engine:
-            runs.run(self._args.folder, self._args.join, config=self._settings, node_config=self._node_config)
+            runs.run(self._args.folder, self._args.join, config=[{"site.script": self._args.folder}, self._settings],
+                     node_config=self._node_config)
         elif self._args.join:
             answer_successive_runs(self._args.join, lambda: site_functions(self._make_node()), self._settings)
         elif self._args.engine:

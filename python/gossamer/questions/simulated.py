@@ -24,7 +24,7 @@ class SimulatedLink:
                 isolation.seed_generators(self._seeds.getrandbits(31), ())
                 began = time.monotonic()
                 try:
-                    answer = reply_to(question, self._sites[client], client)
+                    answer = reply_to(question, self._sites[client], client, is_simulated=True)
                 except SystemExit as end:  # gives no answer, like a real site that exits
                     logger.error("client %d has exited: %s", client, end.code)
                     continue

@@ -23,7 +23,8 @@ def checked_functions(functions: Any) -> Functions:
     return dict(functions)
 
 
-def reply_to(question: bytes, functions: Functions, client: int, permitted: list[str] | None = None) -> bytes:
+def reply_to(question: bytes, functions: Functions, client: int, permitted: list[str] | None = None, *,
+             is_simulated: bool = False) -> bytes:
     """Returns the encoded ["answer", value] or ["failure", reason]. An empty question only tests the link."""
     if not question:
         return b""
@@ -41,13 +42,13 @@ def reply_to(question: bytes, functions: Functions, client: int, permitted: list
         return payloads.dumps(["answer", functions[name](payload)], f"the answer to {name!r}")
     except Exception as error:
         logger.error("client %d: its answer to %r has failed", client, name, exc_info=error)
-        return payloads.dumps(["failure", format_exception(error)], "")
+        return payloads.dumps(["failure", format_exception(error, with_text=is_simulated)], "")
 
 
 def answer(address: str | None, functions: Functions, *, config: Config = None) -> None:
     """Answers a server's questions until it ends the run.
 
-    A question with another name is declined. If a function raises, the server gets the exception's text and lines,
+    A question with another name is declined. If a function raises, the server gets the exception's type and lines,
     and the site stays. Answers have no noise, so a site whose `config` asks for privacy or secure sums does not join.
 
     Args:

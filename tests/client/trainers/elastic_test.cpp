@@ -48,9 +48,9 @@ struct Elastic {
   // Rounds that begin with clients away from the centre.
   void scatter(const std::vector<float>& x) {
     run();
-    for (std::size_t i = 0; i < x.size(); ++i) states[i][0][0] = x[i];
+    for (std::size_t i = 0; i < x.size(); ++i) states[i][Kept::model][0] = x[i];
   }
-  float x(std::size_t i) const { return states[i][0][0]; }
+  float x(std::size_t i) const { return states[i].at(Kept::model)[0]; }
 };
 
 const std::vector<std::pair<float, float>> kFlat{{0, 0}, {0, 0}, {0, 0}};
@@ -134,7 +134,7 @@ TEST_P(ElasticMethods, RefuseWhatTheyCannotMean) {
 
 TEST_P(ElasticMethods, RefuseAStateThatDoesNotFit) {
   Elastic elastic(method(), {{1, 3}});
-  elastic.states[0] = {FloatBuffer(7), FloatBuffer(7)};
+  elastic.states[0] = {{Kept::model, FloatBuffer(7)}};
   EXPECT_THROW(elastic.run(), FileError);
 }
 
@@ -214,7 +214,7 @@ TEST_P(ElasticMethods, ExchangeFirstAndTrainOnAfterwards) {
     EXPECT_NEAR(update.values[0], pull, 1e-5);
     EXPECT_EQ(update.info.samples, round == 1 ? 0 : 3);
     EXPECT_NEAR(update.info.train_loss, said, 1e-4);
-    EXPECT_NEAR(state[0][0], x, 1e-5) << "not before it trains";
+    EXPECT_NEAR(state[Kept::model][0], x, 1e-5) << "not before it trains";
     trainer->go_on(task);
     said = 0;
     for (int step = 0; step < 3; ++step) {
@@ -224,7 +224,7 @@ TEST_P(ElasticMethods, ExchangeFirstAndTrainOnAfterwards) {
       x += v;
       if (step == 0) x -= pull;
     }
-    EXPECT_NEAR(state[0][0], x, 1e-4);
+    EXPECT_NEAR(state[Kept::model][0], x, 1e-4);
   }
 }
 
@@ -240,10 +240,10 @@ TEST_P(ElasticMethods, AnAsynchronousExchangeConservesTheSum) {
     trainer->go_on(task);
   };
   exchange(1);
-  state[0][0] = 7;
+  state[Kept::model][0] = 7;
   for (Round round = 2; round < 20; ++round) {
     exchange(round);
-    EXPECT_NEAR(centre + state[0][0], 9, 2e-6);
+    EXPECT_NEAR(centre + state[Kept::model][0], 9, 2e-6);
   }
   EXPECT_NEAR(centre, 4.5, 1e-5);
 }

@@ -99,7 +99,6 @@ TEST(GradientMeans, GoOnFromTheClientsState) {
       TrainingState handed = kept;
       whole.means[0]->begin_round(3, 2, kept);
       second.means[0]->begin_round(3, 2, handed);
-      EXPECT_TRUE(handed.empty());
       EXPECT_EQ(whole.step(0.5), second.step(0.5)) << method << ' ' << form;
     }
   }
@@ -107,7 +106,7 @@ TEST(GradientMeans, GoOnFromTheClientsState) {
 
 TEST(GradientMeans, RefuseAnotherModelsState) {
   const GradientPeers peer(1, {{"compression.up", "one_bit"}});
-  TrainingState state{FloatBuffer(7, 0.0F)};
+  TrainingState state{{Kept::residual, FloatBuffer(7, 0.0F)}};
   EXPECT_THROW(peer.means[0]->begin_round(0, 1, state), FileError);
 }
 
@@ -158,21 +157,19 @@ TEST(GatheredResiduals, KeepTheirPlacesInBothFormats) {
   for (const bool has_short_parts : {true, false}) {
     GradientPeers peer(1, given, {tensors[2].offset});
     const FloatBuffer moment(peer.layout->parameter_count(), 7.0F);
-    TrainingState state{FloatBuffer(moment.size(), 0.0F), moment};
-    if (has_short_parts) {
-      state[0][0] = kShortPartsMark;
-      std::fill_n(state[0].begin() + 1, 400, 2.0F);
-    }
-    std::fill_n(state[0].begin() + (has_short_parts ? 401 : 0), 1600, 3.0F);
+    TrainingState state{{Kept::moments, moment}};
+    FloatBuffer& stored = state[has_short_parts ? Kept::short_part_residuals : Kept::part_residuals];
+    stored.assign(has_short_parts ? 400 : 0, 2.0F);
+    stored.resize(stored.size() + 1600, 3.0F);
+    stored.resize(moment.size(), 0.0F);
     for (const Round round : {2, 3}) {
       peer.means[0]->begin_round(0, round, state);
-      EXPECT_EQ(state, TrainingState{moment});
       peer.means[0]->end_round(state);
-      FloatBuffer expected(moment.size(), 0.0F);
-      expected[0] = kBucketsMark;
-      std::fill_n(expected.data() + 1 + tensors[2].size, 1600, 3.0F);
-      std::fill_n(expected.data() + 1 + tensors[2].size + 1600, 400, has_short_parts ? 2.0F : 0.0F);
-      EXPECT_EQ(state, (TrainingState{expected, moment})) << has_short_parts << ", round " << round;
+      FloatBuffer expected(tensors[2].size, 0.0F);
+      expected.resize(expected.size() + 1600, 3.0F);
+      expected.resize(expected.size() + 400, has_short_parts ? 2.0F : 0.0F);
+      EXPECT_EQ(state, (TrainingState{{Kept::residual, expected}, {Kept::moments, moment}}))
+          << has_short_parts << ", round " << round;
     }
   }
 }
@@ -188,7 +185,7 @@ TEST(GatheredResiduals, CountOnceInRingsAndStripes) {
     for (const GradientBucket& bucket : peers.buckets) ASSERT_EQ(bucket.form, form);
     float residual = 0;
     for (const auto& peer : peers.means) {
-      TrainingState state{FloatBuffer(peers.layout->parameter_count(), ++residual)};
+      TrainingState state{{Kept::part_residuals, FloatBuffer(peers.layout->parameter_count(), ++residual)}};
       peer->begin_round(0, 2, state);
     }
     for (const float sum : peers.step(0)) ASSERT_NEAR(sum, 1 + 2 + 3 + 4 + 5 + 6, 0.05) << method;

@@ -103,8 +103,8 @@ TEST(DiLoCo, KeepsItsInnerOptimizer) {
       algorithms().make(options)->make_trainer(options, testing::quadratic_with_companions(options));
   TrainingState state;
   trainer->train(std::vector<float>{3}, {0, 1, testing::quadratic(1, 0), &state});
-  ASSERT_EQ(state.size(), 3U) << "two moments and the number of steps";
-  EXPECT_EQ(state[2][0], 2);
+  ASSERT_EQ(state.size(), 2U) << "the moments and the number of steps";
+  EXPECT_EQ(state[Kept::steps][0], 2);
 }
 
 TEST(ForDifferingClients, RefuseWhatTheyCannotMean) {

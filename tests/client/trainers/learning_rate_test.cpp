@@ -94,7 +94,7 @@ TEST_P(EveryAlgorithmsRate, FollowsTheSchedule) {
                               .make(options)
                               ->make_trainer(options, std::move(model))
                               ->train(global, {1, 3, examples, &state});
-    state.push_back(update.values);
+    state[Kept::reference] = update.values;
     return state;
   };
   const TrainingState scheduled = train({{"client.lr", "0.4"},

@@ -51,7 +51,7 @@ class QuadraticClients {
   float common() const { return global_[1]; }
   float mean_of_own() const {
     float sum = 0;
-    for (const TrainingState& state : states_) sum += state[0][0];
+    for (const TrainingState& state : states_) sum += state.begin()->second[0];
     return sum / static_cast<float>(states_.size());
   }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 #include <ranges>
-#include <set>
 
 #include "core/error.h"
 #include "core/logging.h"
@@ -87,9 +86,9 @@ void add_setup_noise(PrivacySpending& spent, RecordLine noise) {
 
 SiteBudget::SiteBudget(const Options& given, const std::string& path) : given_(given) {
   const std::string name = "budget-" + sha256_of(path + '\n' + given.raw("client.id")).substr(0, 32);
-  if (const fs::path home = state_home(); !home.empty()) folder_ = home / name;
-  if (const fs::path own = given.text("client.state_dir"); !own.empty())
-    links_ = std::exchange(folder_, fs::absolute(own) / name);
+  const fs::path home =
+      given.changed("client.state_dir") ? fs::absolute(given.text("client.state_dir")) : state_home();
+  if (!home.empty()) folder_ = home / name;
 }
 
 void SiteBudget::open(Options& run, const std::string& run_id, const fs::path& state_dir) {
@@ -114,18 +113,13 @@ void SiteBudget::open(Options& run, const std::string& run_id, const fs::path& s
   make_folder(own);
   run.set(kLedgerDirKey, own.string());
   move_old_ledger(run, state_dir);
-  if (links_.empty()) return;
-  fs::create_directories(links_, failed);
-  fs::create_directory_symlink(own, links_ / own.filename(), failed);
 }
 
 PrivacySpending SiteBudget::spending(const Options& run, const std::string& own_folder,
                                      bool& has_others) const {
   PrivacySpending spent;
-  std::set<std::string> seen;
-  for (const fs::path& folder : std::array{entries_of(folder_), entries_of(links_)} | std::views::join) {
+  for (const fs::path& folder : entries_of(folder_)) {
     const std::string name = folder.filename();
-    if (!seen.insert(name).second) continue;
     RecordLine head;
     std::uint64_t updates = 0;
     for (const auto& [client, ledger] : ledgers_in(folder)) {
@@ -164,7 +158,7 @@ void SiteBudget::check(Options& run, const std::string& run_id) const {
     const std::string remedy =
         !has_others ? "agree on a smaller one with the server's operator"
                     : "to begin a new budget, whose epsilon adds to this one, delete the folders within " +
-                          folder_.string() + (links_.empty() ? "" : " and " + links_.string());
+                          folder_.string();
     throw ConfigError(std::string(kTargetKey) + " = " + given_.raw(kTargetKey) +
                       ": this run would raise the site's epsilon from " + in_hundredths(before) + " to " +
                       in_hundredths(spent.epsilon(delta, noise, needed)) + "; " + remedy);

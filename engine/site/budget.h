@@ -28,8 +28,6 @@ class SiteBudget {
 
   const Options& given_;
   std::filesystem::path folder_;  // in client.state_dir, or else in the state home; empty without either
-  std::filesystem::path
-      links_;  // with client.state_dir: the folder in the state home, which links to its runs
   std::shared_ptr<const Descriptor> lock_;
 };
 

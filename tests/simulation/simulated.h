@@ -5,6 +5,7 @@
 #include <cmath>
 #include <sstream>
 
+#include "client/state/saved_states.h"
 #include "client/trainers/federated_model.h"
 #include "core/error.h"
 #include "datasets/data_options.h"
@@ -91,9 +92,9 @@ inline Outcome simulate_in(const TemporaryFolder& folder, const std::map<std::st
   RunKeeper keeper(options, RunFolder::create(options), "virtual", progress);
   const auto checkpoint = keeper.resume(coordinator);
   RunServices services = services_of(evaluator);
-  if (saves_client_state(options, true)) {
+  if (clients_keep_state(options)) {
     services.save_clients = [&](CheckpointWriter& writer) { clients.states().save(writer); };
-    if (checkpoint) clients.states().load(*checkpoint);
+    if (checkpoint) clients.states().load(*checkpoint, options, *coordinator.model()->layout);
   }
   keeper.set_services(std::move(services));
 

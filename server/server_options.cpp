@@ -27,9 +27,11 @@ void add_server_options(OptionSchema& schema) {
       text_option("run.metric", "accuracy",
                   "the metric that the best model, run.patience and run.target_metric follow: accuracy "
                   "(r2 for data.target = number), loss, auc, average_precision, balanced_accuracy, f1, "
-                  "r2, rmse, mae, iou or top5_accuracy; or any that your own loop or C++ module reports, with "
+                  "r2, rmse, mae, iou, top5_accuracy or mean_site_auc; or any that your own loop or C++ "
+                  "module reports, with "
                   "train_NAME for one of its training")
-          .local().in(Mode::common));
+          .local()
+          .in(Mode::common));
   schema.add(text_option("run.metric_direction", "auto",
                          "whether the best run.metric is the largest or the smallest; auto knows usual names")
                  .one_of({"auto", "max", "min"})

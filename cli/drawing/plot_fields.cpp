@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
+#include <ranges>
 #include <utility>
 
 #include "comms/topologies/topology.h"
@@ -181,12 +182,11 @@ std::string PlottedRun::metric_field() const {
       return kOwnOfTraining + own->first;
   }
   if (name == "train_loss") return "train_loss";
-  if (name == "auc" &&
-      std::ranges::any_of(
-          rounds,
-          [](const RoundMetrics& round) { return !round.measures.auc && round.measures.mean_site_auc; }) &&
-      !rounds.back().measures.auc)
-    return "test_mean_site_auc";
+  for (const RoundMetrics& round : rounds | std::views::reverse) {
+    if (const Metric* other = of_test.stand_in(round.measures, !round.sites.empty()))
+      return "test_" + std::string(other->name);
+    if (round.is_evaluated()) break;
+  }
   if (name != "accuracy" && find_metric(name) != nullptr) return "test_" + name;
   return is_regression() ? "test_r2" : "test_accuracy";
 }

@@ -181,8 +181,8 @@ double RunStore::value_of(const Keys& keys, const Measure& measure) {
   return values_[asked] = measure_value(measure, history);
 }
 
-// With sync.pull = on_request, resuming would change the result: checkpoints lack the clients' own models.
-// Nor do they have the work under way of peers that do not wait for each other.
+// Resuming would change the result: checkpoints lack the work under way with sync.pull = on_request, and that
+// of peers that do not wait for each other.
 bool RunStore::must_start_over(const Keys& keys) {
   return resolved_setting(keys, "sync.pull") == "on_request" ||
          (kind_of_topology(resolved_setting(keys, "topology.name")) != TopologyKind::server &&

@@ -51,14 +51,24 @@ const Metric* FollowedMetric::measure() const {
   return is_of_training ? nullptr : find_metric(without_prefix(name, kTestPrefix));
 }
 
+const Metric* FollowedMetric::stand_in(const Measures& measures, bool is_of_sites) const {
+  const Metric* const known = measure();
+  if (known == nullptr || !is_of_sites || measures.classes < 2 || measures.*known->value ||
+      (known->name != "auc" && known->name != "average_precision"))
+    return nullptr;
+  return find_metric(known->name == "auc" && measures.mean_site_auc ? "mean_site_auc" : "loss");
+}
+
 std::optional<double> FollowedMetric::value_in(const RoundMetrics& metrics) const {
   if (const Metric* known = measure()) {
     if (known->value == &Measures::accuracy && metrics.measures.r2) return metrics.measures.r2;
     const auto value =
         known->value == &Measures::accuracy ? metrics.test_accuracy : measures_of(metrics).*known->value;
     if (value) return value;
-    if (known->value == &Measures::auc && metrics.measures.mean_site_auc)
-      return metrics.measures.mean_site_auc;
+    if (const Metric* other = stand_in(metrics.measures, !metrics.sites.empty()))
+      return (measures_of(metrics).*other->value).transform([&](double found) {
+        return other->lower_is_better ? -found : found;
+      });
   }
   if (is_of_training && without_prefix(name, kTrainingPrefix) == "loss" && !std::isnan(metrics.train_loss))
     return metrics.train_loss;

@@ -17,6 +17,10 @@ struct FollowedMetric {
 
   // Returns the built-in evaluation metric, or null if this metric is not one.
   const Metric* measure() const;
+  // Returns the metric that stands in for this one, if the sites are too small to tell their scores: the mean
+  // of their AUCs, or else the loss. Otherwise null.
+  const Metric* stand_in(const Measures& measures, bool is_of_sites) const;
+  // A loss that stands in is negated.
   std::optional<double> value_in(const RoundMetrics& metrics) const;
   // Returns this metric's entry among the round's named metrics, or null.
   const NamedMetrics::value_type* named_in(const RoundMetrics& metrics) const;

@@ -13,6 +13,7 @@ using Curve = std::function<double(double)>;
 
 const char* const kSchedule = "client.lr_schedule";
 const char* const kCosineRounds = "client.lr_schedule.cosine.rounds";
+const char* const kLaterCosineRounds = "client.lr_schedule.cosine.later_rounds";
 
 Curve schedule_curve(const Options& options) {
   const std::string& name = options.text(kSchedule);
@@ -24,11 +25,9 @@ Curve schedule_curve(const Options& options) {
   if (name == "cosine") {
     const auto all = static_cast<double>(std::max<std::int64_t>(options.integer(kCosineRounds), 1));
     const double last = options.real("client.lr_schedule.cosine.final");
-    const auto left =
-        static_cast<double>(options.integer("run.rounds") - options.integer("client.warmup_rounds"));
+    const auto longer = static_cast<double>(options.integer(kLaterCosineRounds));
     return [=](double rounds) {
-      // Later rounds would be wasted at a rate of 0, so they follow the cosine that ends with the run.
-      const double length = last == 0 && rounds >= all ? std::max(all, left) : all;
+      const double length = rounds < all ? all : std::max(all, longer);
       const double done = std::min(rounds, length) / length;
       return last + (1 - last) * (1 + std::cos(std::numbers::pi * done)) / 2;
     };
@@ -86,10 +85,15 @@ void add_learning_rate_options(OptionSchema& schema) {
   add("step", real_option("client.lr_schedule.step.factor", 0.1, "factor of each step").above(0).at_most(1));
   add("cosine",
       integer_option(kCosineRounds, 0,
-                     "rounds after which the learning rate is at its lowest; it stays there, or after "
-                     "a rate of 0 follows the cosine that ends with the run; 0: those "
+                     "rounds after which the learning rate is at its lowest, where it stays; 0: those "
                      "that run.rounds leaves after the warm-up")
           .at_least(0));
+  add("cosine", integer_option(kLaterCosineRounds, 0,
+                               "set by Gossamer: the length of the cosine after this one's end, if a run "
+                               "that cannot change its course has got more rounds")
+                    .at_least(0)
+                    .local()
+                    .shared());
   add("cosine",
       real_option("client.lr_schedule.cosine.final", 0, "the lowest learning rate, as a share of client.lr")
           .at_least(0)

@@ -87,8 +87,15 @@ void fit_cosine(Options& options, RunsIn place) {
   if (options.text("client.lr_schedule") != "cosine") return;
   const std::int64_t left = options.integer("run.rounds") - options.integer("client.warmup_rounds");
   const bool stretches = continues_stored_run(options) && options.source(key).origin == Origin::fitted &&
-                         options.integer(key) < left && why_course_is_fixed(options, place) == nullptr;
+                         options.integer(key) < left;
   if (options.integer(key) > 0 && !stretches) return;
+  // A run whose course is fixed goes on at its last rate, unless that is 0.
+  if (options.integer(key) > 0 && why_course_is_fixed(options, place) != nullptr) {
+    if (options.real("client.lr_schedule.cosine.final") == 0)
+      options.fit("client.lr_schedule.cosine.later_rounds", std::to_string(left),
+                  "the cosine ends with the run");
+    return;
+  }
   options.fit(key, std::to_string(std::max<std::int64_t>(left, 1)), "the cosine ends with the run");
 }
 

@@ -55,6 +55,19 @@ void warn_of_weak_robust_aggregator(const Options& options) {
     check("server.neighbour_mixing", static_cast<double>(mixing));
 }
 
+// Warns if the cosine schedule was fixed for a shorter run, so that the last rounds have a rate of 0.
+void warn_of_short_cosine_schedule(const Options& options) {
+  if (options.text("client.lr_schedule") != "cosine" || options.real("client.lr_schedule.cosine.final") > 0)
+    return;
+  const std::int64_t last = options.integer("client.warmup_rounds") +
+                            std::max(options.integer("client.lr_schedule.cosine.rounds"),
+                                     options.integer("client.lr_schedule.cosine.later_rounds"));
+  if (last >= options.integer("run.rounds")) return;
+  log_warning(setting_with_value(options, "client.lr_schedule.cosine.rounds") +
+              ": the learning rate is 0 after round " + std::to_string(last) + " of " +
+              options.raw("run.rounds") + "; give more rounds, or client.lr_schedule.cosine.final above 0");
+}
+
 // Returns the settings that may keep a run from learning, the likeliest first.
 std::vector<std::string> suspect_settings(const Options& options, Round rounds) {
   constexpr Round kFewRounds = 10;
@@ -187,6 +200,7 @@ void announce_choices(const Options& options) {
   warn_of_settings_left_to_loop(options);
   warn_that_wait_skips_lost_sites(options);
   warn_of_weak_robust_aggregator(options);
+  warn_of_short_cosine_schedule(options);
   announce_compression(options);
   announce_pruning(options);
   announce_secure_sum(options);

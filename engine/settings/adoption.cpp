@@ -27,9 +27,9 @@ constexpr const char* kTraceKey = "devices.trace";
 // Returns whether the site has left this setting to be derived, so that it takes the server's value.
 bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::string& theirs) {
   constexpr auto kWorkedOut = std::to_array<std::string_view>(
-      {"client.lr_schedule.cosine.rounds", "data.classes", "data.columns", "data.fill", "data.split",
-       "privacy.lot_size", "privacy.sampling_rate", "pruning.end_round", "pruning.start_round",
-       "quantization.warmup_rounds"});
+      {"client.lr_schedule.cosine.later_rounds", "client.lr_schedule.cosine.rounds", "data.classes",
+       "data.columns", "data.fill", "data.split", "privacy.lot_size", "privacy.sampling_rate",
+       "pruning.end_round", "pruning.start_round", "quantization.warmup_rounds"});
   if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
     return true;
   // The site's budget decides whether the run's epsilon fits (Site::open_budget()).

@@ -85,9 +85,11 @@ void add_setup_noise(PrivacySpending& spent, RecordLine noise) {
 }  // namespace
 
 SiteBudget::SiteBudget(const Options& given, const std::string& path) : given_(given) {
-  const std::string name = "budget-" + sha256_of(path + '\n' + given.raw("client.id")).substr(0, 32);
-  const fs::path home =
-      given.changed("client.state_dir") ? fs::absolute(given.text("client.state_dir")) : state_home();
+  // A given folder is this site's, whatever its data or script is called.
+  const bool has_own = given.changed("client.state_dir");
+  const std::string name =
+      "budget-" + sha256_of((has_own ? "" : path) + '\n' + given.raw("client.id")).substr(0, 32);
+  const fs::path home = has_own ? fs::absolute(given.text("client.state_dir")) : state_home();
   if (!home.empty()) folder_ = home / name;
 }
 

@@ -117,7 +117,10 @@ void StatusBoard::recorded(const RoundMetrics& metrics) {
   append_curve_point(status_.accuracy, metrics.round, metrics.test_accuracy);
   append_curve_point(status_.test_loss, metrics.round, metrics.test_loss);
   append_curve_point(status_.train_loss, metrics.round, metrics.train_loss);
-  append_curve_point(status_.followed, metrics.round, status_.metric.value_in(metrics));
+  append_curve_point(status_.followed, metrics.round,
+                     status_.metric.stand_in(metrics.measures, !metrics.sites.empty()) != nullptr
+                         ? metrics.measures.mean_site_auc
+                         : status_.metric.value_in(metrics));
 }
 
 void StatusBoard::spent(double epsilon) {

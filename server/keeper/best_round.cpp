@@ -37,11 +37,6 @@ bool BestRound::looks_at(const RoundMetrics& metrics) const noexcept {
 }
 
 std::string BestRound::why_metric_is_missing(const RoundMetrics& metrics) const {
-  const Metric* const known = metric_.measure();
-  if (metrics.measures.classes > 1 && !metrics.sites.empty() && known != nullptr &&
-      known->target == Metric::Target::classes)
-    return ", since the sites have too few test examples to tell their scores (use run.metric = loss), or "
-           "the outputs are not numbers";
   if (metrics.measures.classes > 0 || metrics.measures.are_of_numbers())
     return ", since the test examples have one class or value, or the outputs are not numbers";
   std::vector<std::string> names;
@@ -67,6 +62,11 @@ bool BestRound::add(const RoundMetrics& metrics) {
                 " of the clients did not evaluate the model, or reported no finite " + metric_.name +
                 "; the best model is from such a round only if no round is evaluated by all");
   const std::optional<double> value = metric_.value_in(metrics);
+  if (const Metric* other = metric_.stand_in(metrics.measures, !metrics.sites.empty());
+      other != nullptr && !std::exchange(has_named_stand_in_, true))
+    log_info("run.metric = " + metric_.name +
+             ": the sites' test sets are too small to pool their scores, so the run follows " +
+             std::string(other->name));
   if (!value && !std::exchange(warned_of_value_, true))
     log_warning("run.metric = " + metric_.name + ": has no value in round " + std::to_string(metrics.round) +
                 why_metric_is_missing(metrics) + "; such a round cannot give the best model");

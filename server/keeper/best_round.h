@@ -64,7 +64,7 @@ class BestRound {
   // The setting to warn about if a user's loop reports no accuracy. Empty if none needs it, or after the
   // warning.
   std::string needs_accuracy_;
-  bool warned_of_absence_ = false, warned_of_value_ = false;
+  bool warned_of_absence_ = false, warned_of_value_ = false, has_named_stand_in_ = false;
 };
 
 }  // namespace gossamer

@@ -280,11 +280,12 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   }
   summary.metric = best_round_.metric().name;
   if (summary.metric == "accuracy" && summary.final_measures.are_of_numbers()) summary.metric = "r2";
-  if (summary.metric == "auc" && !summary.final_measures.auc && summary.final_measures.mean_site_auc)
-    summary.metric = "mean_site_auc";
+  const Metric* const stand_in =
+      best_round_.metric().stand_in(summary.final_measures, !summary.sites.empty());
+  if (stand_in != nullptr) summary.metric = stand_in->name;
   if (const BestRound::Record& best = best_round_.best(); best.round > 0 && !tests_on_protected_rows()) {
     summary.best_round = best.round;
-    summary.best_metric = best.value;
+    summary.best_metric = stand_in != nullptr ? std::abs(best.value) : best.value;
   }
   if (const auto seed = privacy_plan(options_).insecure_seed)
     summary.insecure_seed = static_cast<std::int64_t>(*seed);

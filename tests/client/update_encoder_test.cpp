@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "client/state/client_states.h"
 #include "compression/structured_updates.h"
 #include "core/notes/skip.h"
 #include "tests/client/pruned_support.h"
@@ -76,7 +77,17 @@ TEST(UpdateEncoder, SendsAStoredResidualThatLacksAShortPiece) {
   const ShardPlan plan(*layout, 2);
   auto zeros = update_of();
   zeros.values.assign(7, 0.0F);
-  ClientState state{{}, {1, 2, 3, 4}};
+  const FloatBuffer stored{1, 2, 3, 4};
+  CheckpointWriter writer;
+  writer.add_pod("clients", ClientId{0});
+  writer.add_pod("client vectors", std::uint64_t{0});
+  writer.add_floats("client 0 residual", stored);
+  const ByteBuffer file = writer.encode();
+  Options sharded = options;
+  sharded.set("server.shards", "2");
+  ClientStates states;
+  states.load(CheckpointReader(file, "file"), sharded, *layout);
+  ClientState& state = states.borrow(0);
   const auto sent = make_update_encoder(options, layout, plan, {})
                         ->encode({.state = &state},
                                  make_mechanism(options, *layout)

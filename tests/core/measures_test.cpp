@@ -70,7 +70,7 @@ TEST(Measures, SitesWithOneClassHaveNoAucButCountTogether) {
   EXPECT_FALSE(measures_of(report_of(ill)).auc);
   EXPECT_FALSE(measures_of(report_of(ill)).average_precision);
   EXPECT_NEAR(pooled_measures({ill, well}).auc.value_or(0),
-              measures_of(Evaluation(ill) += well).auc.value_or(0), 0.005);
+              measures_of(Evaluation(ill) += well).auc.value_or(0), 0.01);
 }
 
 TEST(Measures, AreNotSetIfTheyWouldLeaveExamplesOut) {

@@ -47,7 +47,7 @@ TEST(RoundMetrics, AreOneLineWithTheKeysInOrder) {
       R"("clock":"virtual",)"
       R"("rss_mb":120.5,"compression":"one_bit","client_accuracy":null,"client_accuracy_spread":null,)"
       R"("test_auc":null,"test_average_precision":null,"test_balanced_accuracy":null,"test_f1":null,)"
-      R"("test_r2":null,"test_rmse":null,"test_mae":null,"test_iou":null,"test_top5_accuracy":null,"test_examples":null,"test_classes":null,)"
+      R"("test_r2":null,"test_rmse":null,"test_mae":null,"test_iou":null,"test_top5_accuracy":null,"test_mean_site_auc":null,"test_examples":null,"test_classes":null,)"
       R"("absent_clients":0,"sites":null})");
   EXPECT_EQ(round_from_json(to_json(m)), m);
 }

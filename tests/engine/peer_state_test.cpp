@@ -10,6 +10,7 @@
 #include "client/state/state_folder.h"
 #include "compression/compressor.h"
 #include "engine/settings/configuration.h"
+#include "peers/flat_states.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {
@@ -118,6 +119,27 @@ TEST(PeerState, OfOneVectorGetsItsNames) {
   marked.front() = -0x1.6b6b6cp127F;
   marked.resize(2 * kRingFloats, 0);
   EXPECT_EQ(named("auto", marked), with(Kept::residual));
+}
+
+// The second of three chunks ends with a short piece of the second tensor.
+TEST(PeerState, OfOneVectorMayLackShortPiecesOrBeOfAGather) {
+  const ParameterLayout layout(
+      {{"first", {20, 30}, 0, 0, TensorRole::parameter}, {"second", {20, 20}, 0, 0, TensorRole::parameter}});
+  const Options options = ring_with_momentum(3, {{"client.momentum", "0"},
+                                                 {"client.optimizer_state", "reset"},
+                                                 {"compression.min_size", "256"},
+                                                 {"compression.all_reduce", "reduce_scatter"}});
+  const auto named = [&](std::size_t residual) {
+    TrainingState state = name_flat_state(FloatBuffer(1000 + residual, 1), options, layout, 3);
+    state.erase(Kept::model);
+    return state;
+  };
+  EXPECT_EQ(named(1001), (TrainingState{{Kept::residual, FloatBuffer(1000, 1)}}));
+  EXPECT_EQ(named(1000), (TrainingState{{Kept::gathered_residual, FloatBuffer(1000, 1)}}));
+  const std::size_t cut_off = ShardPlan(layout, 3).range(2).begin - 600;
+  FloatBuffer expected(1000, 1);
+  std::fill_n(expected.begin() + 600, cut_off, 0.0F);
+  EXPECT_EQ(named(1000 - cut_off), (TrainingState{{Kept::residual, expected}}));
 }
 
 TEST(NumberedVectors, GetTheirNames) {

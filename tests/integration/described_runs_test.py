@@ -67,7 +67,7 @@ class Sites(Fleets):
 
     def test_a_site_keeps_its_privacy_and_its_file(self):
         server, _, connect = self.serve(DIGITS)
-        self.assertIn("privacy.target_epsilon = 3 here, inf at the server",
+        self.assertIn("privacy.mechanism = none at the server",
                       self.finish(self.bare("client", f"{connect} --privacy.target_epsilon 3"), code=2))
         self.assertIn("data.dataset = digits at the server, which reads no file",
                       self.finish(self.bare("client", f"{connect} {self.table('a,b,ill')}"), code=2))

@@ -42,7 +42,8 @@ class FirstModel(init_test.Init):
             held_out = re.search(r"held-out examples, .*: ([\d,]+)", said)[1].split(",")
             tested = numpy.isin(numpy.arange(1, len(y) + 1), [int(row) for row in held_out])
             self.assertEqual(tested.sum(), sum(site["examples"] for site in summary["sites"].values()))
-            ours.append(summary[f"final_test_{measure}"])
+            scored = self.gossamer("evaluate", "out/config.ini", "--model", "out/model.safetensors")
+            ours.append(float(re.search(rf"(?m)^test_{measure} (.*)", scored)[1]))
             theirs.append(linear_score(measure, x, y, tested))
         print(f"\n{name}: {measure} {numpy.mean(ours):.3f} ({min(ours):.3f} to {max(ours):.3f}), "
               f"scikit-learn {numpy.mean(theirs):.3f}", flush=True)
@@ -68,6 +69,20 @@ class FirstModel(init_test.Init):
         rows = pandas.concat(pandas.read_csv(file, header=None, na_values="?")
                              for file in sorted(HEART.glob("*.data"))).values
         self.assertGreaterEqual(self.compare("heart", "heart.ini", "auc", rows[:, :13], rows[:, 13] > 0, .02), .85)
+
+    @needs_heart
+    def test_the_hospitals_choose_a_round_with_nearly_the_best_auc(self):
+        self.gossamer("init", str(HEART), "--data.merge_classes", "healthy=0,disease=1+2+3+4", "--out", "it.ini")
+        for seed in SEEDS:
+            chosen = self.trained(f"--run.seed={seed}")
+            exact = self.trained(f"--run.seed={seed}", "--server.evaluate=server")
+            self.assertEqual((chosen["metric"], chosen["model_sha256"]), ("mean_site_auc", exact["model_sha256"]))
+            lines = pathlib.Path("out/metrics.jsonl").read_text().splitlines()
+            found = json.loads(lines[chosen["best_round"] - 1])["test_auc"]
+            print(f"\nseed {seed}: round {chosen['best_round']} has an AUC of {found:.4f}, "
+                  f"round {exact['best_round']} of {exact['best_metric']:.4f}", end="")
+            with self.subTest(seed):
+                self.assertGreater(found, exact["best_metric"] - .01)
 
 
 class RealFleet(hospitals_test.Page):

@@ -72,7 +72,7 @@ class Page(PageTest):
 class Hospitals(Page):
     def test_the_page_leads_from_four_files_to_a_prediction(self):
         write_hospitals(self.top / "heart")
-        self.assertGreater(self.follow_page()["final_test_auc"], .9)
+        self.assertGreater(self.follow_page()["final_test_mean_site_auc"], .9)
 
 
 if __name__ == "__main__":

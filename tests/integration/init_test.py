@@ -84,7 +84,7 @@ class Tables(Init):
         for finding in ("patientid (an identifier)", "admitted (dates", "notes (names or free text)"):
             self.assertIn(finding, self.said)
         self.assertRegex(self.said, r"classes +ill \(\d+\), well")
-        self.assertGreater(self.trained()["final_test_auc"], .95)
+        self.assertGreater(self.trained("--server.evaluate", "server")["final_test_auc"], .95)
 
     def test_no_header_with_an_identifier_and_the_class_in_front(self):
         write_table("cells.data", [[self.draw.randrange(10**7), *row] for row in self.measurements(90, [1, 2, 3])])
@@ -102,7 +102,7 @@ class Tables(Init):
         rare = [self.draw.random() < .05 for _ in range(1500)]
         write_table("rare.csv", [[round(self.draw.gauss(1.3 * r, 1), 3), self.draw.random(), int(r)] for r in rare])
         self.assert_has(self.init("rare.csv"), {"client.class_weights": None, "run.metric": "auc"})
-        self.assertGreater(self.trained()["final_test_auc"], .7)
+        self.assertGreater(self.trained("--server.evaluate", "server")["final_test_auc"], .7)
         lines = self.gossamer("predict", "--model", "out/model.safetensors", "--input", "rare.csv", "--probabilities")
         risks = [float(row["p_1"]) for row in csv.DictReader(lines.splitlines())]
         self.assertAlmostEqual(numpy.mean(risks), numpy.mean(rare), delta=.015)

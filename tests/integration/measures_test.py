@@ -77,12 +77,12 @@ class Measured(unittest.TestCase):
 
 
 class Values(Measured):
-    def check(self, x, y, keys, bound):
+    def check(self, x, y, keys, bound, **bounds):
         self.write(x, y)
         self.start_from(numpy.eye(x.shape[1]))
         summary = self.evaluate(keys)
         for name, value in measures_of(x.astype("float32"), y).items():
-            self.assertAlmostEqual(summary[f"final_test_{name}"], value, delta=bound, msg=name)
+            self.assertAlmostEqual(summary[f"final_test_{name}"], value, delta=bounds.get(name, bound), msg=name)
             self.assertEqual(self.rounds()[-1][f"test_{name}"], summary[f"final_test_{name}"])
         return summary
 
@@ -117,7 +117,8 @@ class Values(Measured):
 
     def test_of_sites_are_pooled_for_a_rare_class_and_narrow_scores(self):
         x, y = self.classes(12000, [0.9, 0.095, 0.005], 2)
-        summary = self.check(x * 1e-6, y, "--data.clients 3 --server.evaluate clients", 0.002)
+        # A site's 20 rows of the rare class fill about one bin.
+        summary = self.check(x * 1e-6, y, "--data.clients 3 --server.evaluate clients", 0.002, average_precision=0.03)
         self.assertEqual(sum(site["examples"] for site in summary["sites"].values()), len(y))
         self.assertLess(summary["bytes_up"], 1000)
 
@@ -155,8 +156,16 @@ class Values(Measured):
                                 "--data.test_fraction 0.3 --server.evaluate clients --client.class_weights balanced")
         self.assertEqual({name: site["auc"] is None for name, site in summary["sites"].items()},
                          {"north": False, "south": False, "ward": True})
-        self.assertGreater(summary["final_test_auc"], 0.6)
+        self.assertIsNone(summary["final_test_auc"])
+        self.assertAlmostEqual(summary["final_test_mean_site_auc"], numpy.mean([summary["sites"][name]["auc"] for name in ("north", "south")]))
         self.assertIn("has examples of one class only", self.done.stderr)
+
+    def test_of_small_sites_follow_the_mean_of_their_aucs_or_their_loss(self):
+        self.write(*self.classes(200, [0.5, 0.5]))
+        for clients, followed, best in (4, "mean_site_auc", max), (25, "loss", min):
+            summary = self.simulate(f"--data.clients {clients} --server.evaluate clients --run.metric auc --run.rounds 4 --client.lr 0.1")
+            self.assertEqual(summary["metric"], followed)
+            self.assertEqual(summary["best_metric"], best(line[f"test_{followed}"] for line in self.rounds()))
 
     def test_of_protected_rows_are_not_told(self):
         x, y = self.classes(300, [0.5, 0.5])

@@ -126,7 +126,7 @@ class Quick(OwnData):
         first.kill()
         self.finish(server, client(0), *others)
         self.assertEqual(model_in(folder), model_in(self.run_of()))
-        self.assertEqual(os.listdir("state"), [])
+        self.assertEqual(len(os.listdir("state")), 4)
 
     def test_the_flags_of_a_container_suit_each_kind_of_run(self):
         for kind in "--split.cut=fc1", "--pipeline.stages=2", "--topology.name=ring":

@@ -1,4 +1,4 @@
-"""Evaluations and checkpoints among peers add at most a quarter to the bytes of training."""
+"""Evaluations among peers add at most a quarter to the bytes of training."""
 import json
 import signal
 import unittest
@@ -35,9 +35,9 @@ class Traffic(Runs):
             with self.subTest(keys):
                 folder = self.run_of(keys, 300)
                 training, control = column_in(folder, "bytes_up"), column_in(folder, "bytes_control")
-                reports, last = 300 * min(control), control[-1]
-                # Round 1 has the first models and the first evaluation, and round 10 the first checkpoint.
-                middle = sum(control[1:-1]) - last - reports
+                reports = 298 * min(control)
+                # Round 1 has the first models and the first evaluation, and the last round a checkpoint.
+                middle = sum(control[1:-1]) - reports
                 self.assertLess(middle, sum(training) / 4)
                 self.assertGreater(middle, sum(training) / 16)
 

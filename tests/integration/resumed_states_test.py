@@ -42,30 +42,37 @@ class UnderMpirun(Runs):
 
 
 class InASimulation(Runs):
-    def test_names_the_models_of_clients_that_exchange_on_request(self):
-        folder = self.new_path()
+    def test_clients_that_exchange_on_request_keep_their_models(self):
         keys = "--data.clients 2 --algorithm.name easgd --sync.mode async --sync.pull on_request"
-        self.assertNotIn("run.resume", self.simulate(f"{keys} --run.rounds 2", folder))
-        self.assertIn("run.resume does not restore", self.simulate(f"{keys} --run.rounds 3 --run.resume", folder))
+        for run in self.simulate, lambda *words: self.train(2, *words):
+            folder = self.new_path()
+            run(f"{keys} --run.rounds 4", folder)
+            saved = b"".join(file.read_bytes() for file in folder.glob("checkpoint/round-000004*"))
+            self.assertTrue(b"client 0 model" in saved and b"client 1 model" in saved)
+            self.assertNotIn(LOST, run(f"{keys} --run.rounds 6 --run.resume", folder))
 
 
 class InAFleet(Runs):
+    def setUp(self):
+        super().setUp()
+        self.addresses = [address_of(self.free_port()) for _ in range(2)]
+
     def fleet(self, keys, folder, clients, resume=""):
         """With one aggregator, if the keys ask for a tree."""
-        root = below = address_of(self.free_port())
+        root = below = self.addresses[0]
         started = [self.start("server", f"{keys} --server.listen {root} --run.out {folder} {resume}")]
         if "tree" in keys:
-            below = address_of(self.free_port())
+            below = self.addresses[1]
             started += [self.start("server", f"{keys} --server.id 0 --server.connect {root} --server.listen {below}")]
         return self.finish(*started, self.start("clients", f"{keys} --server.connect {below} {clients}"))
 
-    def test_names_the_key_that_would_have_kept_them(self):
+    def test_more_rounds_continue_the_states(self):
         for keys, ids in ((FEW_AT_WORK, "--ids 0-6"), (f"{TREE} --topology.tree.fanout 1", "--ids 0-3")):
             with self.subTest(keys):
                 folder = self.new_path()
                 self.assertNotIn(LOST, self.fleet(f"{keys} --run.rounds 2", folder, ids))
-                said = self.fleet(f"{keys} --run.rounds 3", folder, ids, "--run.resume")
-                self.assertRegex(said, f"{LOST}.*client.state_dir")
+                self.fleet(f"{keys} --run.rounds 5", folder, ids, "--run.resume")
+                self.assertEqual(model_in(folder), self.uninterrupted(f"{keys} --run.rounds 5"))
 
     def test_goes_back_to_the_older_checkpoint_with_folders_of_their_own(self):
         for keys, ids in ((FEW_AT_WORK, "--ids 0-6"), (f"{TREE} --topology.tree.fanout 1", "--ids 0-3")):

@@ -8,7 +8,7 @@ import random
 import shutil
 import unittest
 
-from fleets import Runs, model_in, setting_in
+from fleets import Runs, column_in, model_in, setting_in
 
 PRIVATE = {"mechanism": "gaussian", "placement": "client", "clip_norm": "1", "target_epsilon": "8"}
 PRIVATE_FLAGS = " ".join(f"--privacy.{key} {value}" for key, value in PRIVATE.items())
@@ -103,13 +103,13 @@ class Reuse(Runs):
         self.assertEqual(model_in(self.run_of(rewrite(given / "config.ini"))), model_in(given))
 
     def test_a_private_run_gains_no_rounds_at_a_rate_of_zero(self):
-        first = f"--data.clients 2 --model.name logistic --client.lr_schedule cosine --run.rounds 2 {PRIVATE_FLAGS}"
+        noise = PRIVATE_FLAGS.replace("target_epsilon", "noise_multiplier")
+        first = f"--data.clients 2 --model.name logistic --client.lr_schedule cosine --run.rounds 2 {noise}"
         folder = self.run_of(first)
-        model = model_in(folder)
-        for words in f"{first} --run.out {folder}", folder / "config.ini":
-            self.assertIn("(client.lr_schedule.cosine.rounds = 2, not 5); a private run cannot change",
-                          self.say(f"simulate {words} --run.resume --run.rounds 5", code=2))
-        self.assertEqual(model_in(folder), model)
+        for words, rounds in (f"{first} --run.out {folder}", 4), (folder / "config.ini", 6):
+            self.say(f"simulate {words} --run.resume --run.rounds {rounds}")
+            whole = self.run_of(f"{first} --run.rounds {rounds}")
+            self.assertEqual(column_in(folder, "learning_rate")[-2:], column_in(whole, "learning_rate")[-2:])
 
     def test_a_private_run_has_a_plain_twin(self):
         private = self.run_of(f"--data.clients 2 --model.name logistic --run.rounds 1 {PRIVATE_FLAGS}") / "config.ini"

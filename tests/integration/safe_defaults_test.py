@@ -117,7 +117,7 @@ class Sites(InFolder):
         self.assertEqual({mode_of(path) for path in self.states.glob("*")}, {0o700})
         self.assertNotIn("is lost, which", self.finish(server, other, self.client(1)))
         self.assertEqual(model_in(self.run_folder), self.uninterrupted(keys))
-        self.assertEqual(os.listdir(self.states), [])
+        self.assertEqual(len([*self.states.glob("*/client-?/round-000030.ckpt")]), 2)
 
     def test_a_ledger_outlives_its_run_and_binds_no_other(self):
         keys = f"{FEW} --run.rounds 2 {NOISE} --privacy.placement client"

@@ -212,7 +212,8 @@ class Defaults(Sites):
     def test_the_cohort_is_a_tenth_but_ten_or_all(self):
         private = "--privacy.mechanism gaussian --privacy.placement client --privacy.clip_norm 1 " \
                   "--privacy.noise_multiplier 1"
-        for clients, flags, cohort in ((4, "", 4), (37, "", 10), (130, "", 13), (40, private, 4),
+        for clients, flags, cohort in ((4, "", 4), (37, "", 10), (130, "", 13), (40, private, 10),
+                                       (40, private.replace("client", "central"), 4),
                                        (11, "--sync.backup_workers 2", 9)):
             folder = self.run_of(f"--data.clients {clients} {flags} --run.rounds 1", start="--model.name logistic")
             self.assertEqual(column_in(folder, "clients"), [cohort])

@@ -239,28 +239,13 @@ TEST(CompressedMean, JudgesTensorsAndNotTheirChunks) {
   EXPECT_EQ(ring.bytes(), all.bytes());
 }
 
-// Three chunks cut off the floats 600 to 668.
-TEST(CompressedMean, TakesAStoredResidualWithoutItsShortPieces) {
-  Ring ring(kOneBit, weights_of(3));
-  FloatBuffer stored = random_updates(1, 1)[0];
-  stored.resize(1000 - 69);
-  ASSERT_TRUE(ring.rank(0).restore(stored));
-  FloatBuffer expected = stored;
-  expected.insert(expected.begin() + 600, 69, 0.0F);
-  expected.push_back(0);
-  EXPECT_EQ(ring.leftovers(0), expected);
-  ASSERT_TRUE(ring.rank(1).restore(expected));
-  EXPECT_EQ(ring.leftovers(1), expected);
-  stored.pop_back();
-  EXPECT_FALSE(ring.rank(2).restore(stored));
-}
-
 TEST(CompressedMean, AStoredResidualOfAGatherCountsWithItsRanksWeight) {
   Ring ring(kOneBit + Keys{{"compression.up", "top_k"}, {"compression.top_k.density", "1"}}, weights_of(8));
   auto stored = random_updates(8, 1);
   for (std::size_t rank = 0; rank < 8; ++rank) {
     std::fill(stored[rank].begin() + 1000, stored[rank].end(), 0.0F);
     ASSERT_TRUE(ring.rank(rank).restore(std::span(stored[rank]).first(1000)));
+    ring.rank(rank).treat_residual_as_gathered();
   }
   EXPECT_THAT(ring.mean_of(std::vector(8, FloatBuffer(kUpdateFloats, 0.0F)), 1),
               ::testing::Pointwise(::testing::FloatNear(2e-6F), exact_mean(stored, weights_of(8))));

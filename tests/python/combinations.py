@@ -130,7 +130,8 @@ def federate(folder, keys, function=strategies.train_drawn, listen="tcp://127.0.
     own = {key: value for key, value in keys.items() if key.startswith(("privacy.", "attack."))}  # a site consents
     joined = [gossamer.join(connect or address.result(0), examples=len(simulations.rows(client)[1]),
                             evaluate_client=simulations.evaluate_client,
-                            config=[PATIENT, own, {"client.id": client}]) for client in range(clients)]
+                            config=[PATIENT, own, {"client.id": client, "site.script": folder}])
+              for client in range(clients)]
     try:
         for future in concurrent.futures.as_completed([server, *(in_thread(loop, one) for one in joined)], LIMIT_S):
             future.result()

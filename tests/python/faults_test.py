@@ -44,7 +44,7 @@ class Loops(Federations):
                 with work:
                     add_one(work) if work.round == 1 else read_rows()
         self.assertEqual(raised.exception.__notes__, ["gossamer: in client 0, round 2"])
-        self.assert_harmless(server, r"round 2: KeyError: 'a secret row' \(at faults_test.py:\d+ in read_rows, from ")
+        self.assert_harmless(server, r"round 2: KeyError \(at faults_test.py:\d+ in read_rows, from ")
 
     def test_an_exception_in_a_clients_evaluation(self):
         server = self.serve(small_model(), {"server.evaluate": "clients"}, clients=2, rounds=3)

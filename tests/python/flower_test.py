@@ -366,7 +366,7 @@ class Sites(Apps):
                          app_of(lambda message, _: Message(Error(7, "no disk"), reply_to=message)))
             self.assert_moved(other.result(LIMIT_S), rounds)
             server.result(LIMIT_S)
-            self.assertEqual("error 7: no disk (at replies.py" in self.logged(), rounds == 4)
+            self.assertEqual("AppError (at replies.py" in self.logged(), rounds == 4)
 
     def test_a_private_site_sends_neither_metrics_nor_errors(self):
         def train(message, context):

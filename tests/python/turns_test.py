@@ -130,7 +130,7 @@ class Real(Federations):
         self.end_of(self.server_process(LOCAL | TARGET))
         for client, rounds in enumerate((sent + self.rounds_of(again), self.rounds_of(steady))):
             self.assertGreaterEqual(len(rounds), 2)
-            for ledger in (self.folder, self.top / "states" / f"private-{client}"):
+            for ledger in (self.folder, next(self.top.glob(f"states/budget-*/*/private-{client}"))):
                 self.assertFalse(collections.Counter(rounds) - collections.Counter(releases_in(ledger)[client]))
         self.assertEqual(sorted(releases_in(self.folder).values()), [[1, 3, 5, 7], [2, 4, 6, 8]])
         self.assertLessEqual(self.records()[7]["epsilon"], 3)

@@ -129,6 +129,9 @@ class Reporter final : public testing::EmptyTestEventListener {
   std::string filter;
   for (const std::string& name : group.names) filter += (filter.empty() ? "" : ":") + name;
   GTEST_FLAG_SET(filter, filter);
+  // A site keeps its states and its privacy budget from run to run.
+  if (const char* const states = std::getenv("GOSSAMER_STATE"))
+    setenv("GOSSAMER_STATE", (states + ("/case-" + std::to_string(getpid()))).c_str(), 1);
   testing::UnitTest::GetInstance()->listeners().Append(std::make_unique<Reporter>(group.results).release());
   gossamer::end_process(RUN_ALL_TESTS());
 }

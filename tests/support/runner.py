@@ -12,8 +12,11 @@ import os
 import random
 import runpy
 import sys
+import tempfile
 import time
 import unittest
+
+STATES = os.environ.get("GOSSAMER_STATE")
 
 
 def seed():
@@ -55,9 +58,14 @@ class ReportedResult(unittest.TextTestResult):
     def startTest(self, test):
         super().startTest(test)
         seed()
+        # A site keeps its states and its privacy budget from run to run.
+        self.states = tempfile.TemporaryDirectory(dir=STATES, ignore_cleanup_errors=True)
+        os.chmod(self.states.name, 0o1777)
+        os.environ["GOSSAMER_STATE"] = self.states.name
 
     def stopTest(self, test):
         super().stopTest(test)
+        self.states.cleanup()
         self.began, self.used = time.monotonic(), cpu_seconds()
 
     def stopTestRun(self):

@@ -31,7 +31,8 @@ TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync":
          "data.checksum": ["new"], "pruning.skip": ["fc1", "fc2"],
          "compression.qsgd.schedule": ["1:8,3:4,5:2", "2:2,4:8"],
          "split.cut": ["fc1", "auto"], "run.reduce": ["client:sum", "client:max"],
-         "run.metric": ["loss", "auc", "average_precision", "balanced_accuracy", "f1", "r2", "rmse", "mae", "iou",
+         "run.metric": ["mean_site_auc", "loss", "auc",
+                        "average_precision", "balanced_accuracy", "f1", "r2", "rmse", "mae", "iou",
                         "top5_accuracy"],
          "devices.trace": ["{inputs}/devices.csv", "{inputs}/batteries.csv"]}
 MANY_PEERS_SHARE = 0.2  # of the runs with peers

@@ -36,7 +36,8 @@ std::vector<float> parse_fill_values(const Options& options, std::size_t feature
   if (fill.size() == 1) fill.resize(features, fill.front());
   if (fill.size() != features)
     throw ConfigError(std::string(kFill) + " = " + text + ": " + std::to_string(fill.size()) +
-                      " numbers; expected one, or one for each of " + std::to_string(features) + " features");
+                      " numbers; expected one, or one for each of " + std::to_string(features) +
+                      " features (a saved model brings its own, and needs the data.columns of its run)");
   return fill;
 }
 

@@ -87,8 +87,7 @@ void add_setup_noise(PrivacySpending& spent, RecordLine noise) {
 SiteBudget::SiteBudget(const Options& given, const std::string& path) : given_(given) {
   // A given folder is this site's, whatever its data or script is called.
   const bool has_own = given.changed("client.state_dir");
-  const std::string name =
-      "budget-" + sha256_of((has_own ? "" : path) + '\n' + given.raw("client.id")).substr(0, 32);
+  const std::string name = "budget-" + sha256_of(has_own ? "" : path).substr(0, 32);
   const fs::path home = has_own ? fs::absolute(given.text("client.state_dir")) : state_home();
   if (!home.empty()) folder_ = home / name;
 }
@@ -96,11 +95,12 @@ SiteBudget::SiteBudget(const Options& given, const std::string& path) : given_(g
 void SiteBudget::open(Options& run, const std::string& run_id, const fs::path& state_dir) {
   if (folder_.empty()) return;
   std::error_code failed;
-  const bool is_new = fs::create_directories(folder_, failed);
+  const fs::path of_id = folder_ / ("id" + given_.raw("client.id"));
+  const bool is_new = fs::create_directories(of_id, failed);
   if (failed) return;  // the folder for states fails too, and says so
   fs::permissions(folder_, fs::perms::owner_all, failed);
   if (given_.changed(kTargetKey) && is_one_site(run) &&
-      !(lock_ = lock_folder(folder_, std::chrono::seconds(5))))
+      !(lock_ = lock_folder(of_id, std::chrono::seconds(5))))
     throw ConfigError(std::string(kTargetKey) + ": another process of this site spends its budget in " +
                       folder_.string() + "; wait for its run's end");
   // Nothing tells whose data these ledgers were of, so all with this id count.
@@ -124,7 +124,7 @@ PrivacySpending SiteBudget::spending(const Options& run, const std::string& own_
     const std::string name = folder.filename();
     RecordLine head;
     std::uint64_t updates = 0;
-    for (const auto& [client, ledger] : ledgers_in(folder)) {
+    for (const auto& [client, ledger] : ledgers_in(folder, run.integer("client.id"))) {
       std::uint64_t lines = 0;
       read_json_lines(ledger, [&](std::size_t, const RecordLine& line, std::string_view) {
         if (lines++ == 0) head = line;
@@ -157,10 +157,10 @@ void SiteBudget::check(Options& run, const std::string& run_id) const {
   const std::uint64_t needed = spent.updates_to_come(run, own);
   const auto fits = [&](std::uint64_t updates) { return spent.epsilon(delta, noise, updates) <= target; };
   if (!fits(needed)) {
-    const std::string remedy =
-        !has_others ? "agree on a smaller one with the server's operator"
-                    : "to begin a new budget, whose epsilon adds to this one, delete the folders within " +
-                          folder_.string();
+    const std::string remedy = !has_others ? "agree on a smaller one with the server's operator"
+                                           : "to begin a new budget, and so spend as much again, delete " +
+                                                 (folder_ / "*" / "private-").string() +
+                                                 (run.integer("client.id") < 0 ? "*" : run.raw("client.id"));
     throw ConfigError(std::string(kTargetKey) + " = " + given_.raw(kTargetKey) +
                       ": this run would raise the site's epsilon from " + in_hundredths(before) + " to " +
                       in_hundredths(spent.epsilon(delta, noise, needed)) + "; " + remedy);

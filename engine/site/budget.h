@@ -11,7 +11,8 @@
 namespace gossamer {
 
 // The ledgers of all private runs of one site, which its own privacy.target_epsilon bounds together
-// (docs/stored_data.md). The site is known by its client.id and the path of its data or script.
+// (docs/stored_data.md). The site is known by its client.id and the path of its data or script;
+// without an id, the ledgers of all ids count.
 class SiteBudget {
  public:
   // `given` are the site's own settings, and outlive this object. Reads and writes nothing.

@@ -81,7 +81,8 @@ void check_command(const SiteCommand& command, const TrySiteSetup& try_site) {
   TrialSiteSetup site = run_named_step(
       "data", [&] { return is_loop ? try_site_with_own_loop(given, *run) : try_site(given, *run); });
   command.print(is_loop ? "data: not tried, since your loop reads it" : "data: ok");
-  run_named_step("policy", [&] { rules.admit(site.options, *run, site.data); });
+  run_named_step(given.changed("site.policy") ? "policy" : "budget",
+                 [&] { rules.admit(site.options, *run, site.data); });
   if (given.changed("site.policy") || given.changed("site.record")) command.print("policy: ok");
   check_table_doubts(site, command);
 }

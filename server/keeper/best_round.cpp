@@ -66,7 +66,11 @@ bool BestRound::add(const RoundMetrics& metrics) {
       other != nullptr && !std::exchange(has_named_stand_in_, true))
     log_info("run.metric = " + metric_.name +
              ": the sites' test sets are too small to pool their scores, so the run follows " +
-             std::string(other->name));
+             std::string(other->name) + "; " +
+             std::to_string(std::ranges::count_if(
+                 metrics.sites, [](const SiteMeasures& site) { return site.measures.auc.has_value(); })) +
+             " of " + std::to_string(metrics.sites.size()) +
+             " sites have enough rows of each class for an AUC");
   if (!value && !std::exchange(warned_of_value_, true))
     log_warning("run.metric = " + metric_.name + ": has no value in round " + std::to_string(metrics.round) +
                 why_metric_is_missing(metrics) + "; such a round cannot give the best model");

@@ -157,13 +157,15 @@ class Values(Measured):
         self.assertEqual({name: site["auc"] is None for name, site in summary["sites"].items()},
                          {"north": False, "south": False, "ward": True})
         self.assertIsNone(summary["final_test_auc"])
-        self.assertAlmostEqual(summary["final_test_mean_site_auc"], numpy.mean([summary["sites"][name]["auc"] for name in ("north", "south")]))
+        own = [summary["sites"][name]["auc"] for name in ("north", "south")]
+        self.assertAlmostEqual(summary["final_test_mean_site_auc"], numpy.mean(own))
         self.assertIn("has examples of one class only", self.done.stderr)
 
     def test_of_small_sites_follow_the_mean_of_their_aucs_or_their_loss(self):
         self.write(*self.classes(200, [0.5, 0.5]))
         for clients, followed, best in (4, "mean_site_auc", max), (25, "loss", min):
-            summary = self.simulate(f"--data.clients {clients} --server.evaluate clients --run.metric auc --run.rounds 4 --client.lr 0.1")
+            summary = self.simulate(f"--data.clients {clients} --server.evaluate clients --run.metric auc "
+                                    "--run.rounds 4 --client.lr 0.1")
             self.assertEqual(summary["metric"], followed)
             self.assertEqual(summary["best_metric"], best(line[f"test_{followed}"] for line in self.rounds()))
 

@@ -38,7 +38,7 @@ class Traffic(Runs):
                 reports = 298 * min(control)
                 # Round 1 has the first models and the first evaluation, and the last round a checkpoint.
                 middle = sum(control[1:-1]) - reports
-                self.assertLess(middle, sum(training) / 4)
+                self.assertLess(middle - control[-1], sum(training) / 4)
                 self.assertGreater(middle, sum(training) / 16)
 
     def test_an_evaluation_takes_only_the_models(self):

@@ -37,11 +37,12 @@ class Stopped(Runs):
 class Quick(Stopped):
     def test_sites_keep_their_residuals_at_a_stop_and_for_more_rounds(self):
         keys = "--model.name mlp --data.clients 2 --compression.up top_k --client.local_steps 1 --run.eval_every 999"
-        keys += " --data.digits.test_samples 20 --data.digits.samples_per_client 20"
+        keys += " --compression.top_k.density 0.01 --data.digits.test_samples 20 --data.digits.samples_per_client 20"
         address, folder = address_of(self.free_port()), self.new_path()
 
         def fleet(rounds):
-            return [self.launch(f"server {keys} --run.rounds {rounds} --server.listen {address} --run.out {folder} --run.resume"),
+            place = f"--server.listen {address} --run.out {folder} --run.resume"
+            return [self.launch(f"server {keys} --run.rounds {rounds} {place}"),
                     *(self.launch(f"client --server.connect {address} --client.id {client}") for client in range(2))]
 
         stopped = fleet(100_000)
@@ -55,8 +56,8 @@ class Quick(Stopped):
 
     def test_a_client_without_an_id_may_restart_at_once(self):
         address, folder = address_of(self.free_port()), self.new_path()
-        server = self.start("server", f"--data.clients 2 --cohort.min_size 2 --run.rounds 100000 --server.listen {address} "
-                                      f"--server.client_timeout_s 6 --run.out {folder}")
+        server = self.start("server", f"--data.clients 2 --cohort.min_size 2 --run.rounds 100000 --run.out {folder} "
+                                      f"--server.client_timeout_s 6 --server.listen {address}")
         clients = [self.launch(f"client --server.connect {address}") for _ in range(2)]
         self.wait_until(lambda: lines_in(folder) >= 1, server)
         clients[1].kill()
@@ -67,20 +68,22 @@ class Quick(Stopped):
         folder = self.new_path()
         job = self.start("train", f"--data.clients 2 --run.rounds 1000000 --run.out {folder}", MPIRUN)
         self.wait_until(lambda: lines_in(folder) >= 1, job)
-        worker, = (pid for pid in ranks_of(job) if b"COMM_WORLD_RANK=1\0" in pathlib.Path(f"/proc/{pid}/environ").read_bytes())
+        worker, = (pid for pid in ranks_of(job)
+                   if b"COMM_WORLD_RANK=1\0" in pathlib.Path(f"/proc/{pid}/environ").read_bytes())
         os.kill(worker, signal.SIGTERM)
         self.assertIn("was stopped by a signal", self.finish(job, code=3))
 
     def test_a_large_best_model_goes_back_with_its_checkpoint(self):
-        keys = ("--model.name mlp --model.mlp.hidden 5200 --data.clients 1 --data.digits.samples_per_client 20 --run.metric loss "
-                "--data.digits.test_samples 20 --client.lr 0.01 --server.checkpoint_every 1")
+        keys = ("--model.name mlp --model.mlp.hidden 5200 --data.clients 1 --data.digits.samples_per_client 20 "
+                "--run.metric loss --data.digits.test_samples 20 --client.lr 0.01 --server.checkpoint_every 1")
         folder, first = self.new_path(), self.new_path()
         for out, rounds in (folder, 2), (first, 1):
             self.finish(self.launch(f"simulate {keys} --run.rounds {rounds} --run.out {out}"))
         best = "best_model.safetensors"
         self.assertTrue((folder / best).read_bytes() != (first / best).read_bytes())
         (folder / "checkpoint/round-000002.ckpt").unlink()
-        self.finish(self.launch(f"simulate {keys.replace('0.01', '30')} --run.rounds 3 --run.out {folder} --run.resume"))
+        keys = keys.replace("--client.lr 0.01", "--client.lr 30")
+        self.finish(self.launch(f"simulate {keys} --run.rounds 3 --run.out {folder} --run.resume"))
         self.assertTrue((folder / best).read_bytes() == (first / best).read_bytes())
 
 

@@ -1,5 +1,6 @@
 """A site's own count of its releases over all its runs, and the end of a run at its budget."""
 
+import glob
 import json
 import os
 import shutil
@@ -42,7 +43,7 @@ class SiteBudget(Federations):
         self.assertRegex(self.logged(), r"client 0 cannot take part: .*\(privacy.target_epsilon\)")
         self.assertEqual(self.study("fitting", ALLOWED - 4), ALLOWED - 4)
         self.assertIn("to begin a new budget", self.study("spent", 1))
-        for folder in filter(os.path.isdir, os.scandir(refusal.split("delete the folders within ")[1])):
+        for folder in glob.glob(refusal.split(", delete ")[1]):
             shutil.rmtree(folder)
         self.assertEqual(self.study("anew", ALLOWED), ALLOWED)
 
@@ -58,9 +59,11 @@ class SiteBudget(Federations):
 
     def test_the_budget_is_known_by_the_path_of_the_data_or_script(self):
         self.assertEqual(self.study("first", ALLOWED), ALLOWED)
+        self.assertIn("would raise", self.study("no id", 1, TARGET | {"client.id": -1}))
         self.assertEqual(self.study("script", ALLOWED, TARGET | {"site.script": "other.py"}), ALLOWED)
         self.assertEqual(self.study("data", ALLOWED, TARGET | {"data.path": "rows.csv"}), ALLOWED)
-        self.assertIn("would raise", self.study("again", 1, TARGET | {"data.path": "./rows.csv", "site.script": "a.py"}))
+        same_data = TARGET | {"data.path": "./rows.csv", "site.script": "a.py"}
+        self.assertIn("would raise", self.study("again", 1, same_data))
 
     def test_any_run_that_fits_is_joined(self):
         derived = {key: value for key, value in NOISE.items() if key != "privacy.noise_multiplier"}

@@ -11,7 +11,7 @@ import unittest
 
 import numpy as np
 
-import gossamer
+from gossamer.model_file import read_model
 from federations import LIMIT_S, in_thread
 from studies import Studies
 
@@ -22,6 +22,7 @@ import wiretap  # noqa: E402
 MARK, LONE = "Quillon Marrowby", 4321.0
 TABLE = {"data.dataset": "csv", "data.own": "true", "data.columns": "x", "data.label": "y", "data.classes": "no,yes",
          "data.standardize": "false", "cohort.fraction": 1, "cohort.wait_s": 0, "client.lr": 0.01}
+EVALUATED = {"model.name": "logistic", "run.rounds": 1, "server.evaluate": "clients"}
 
 
 def forms_of(score):
@@ -65,16 +66,18 @@ class SiteSecrets(Studies):
     def fleet(self, tap, settings, *sites):
         server = self.program("server", settings=TABLE | settings | {
             "server.listen": tap.server_address, "run.out": self.folder, "data.clients": len(sites)})
-        return server, [self.program("client", settings=own | {"server.connect": tap.client_address, "client.id": client})
+        link = {"server.connect": tap.client_address}
+        return server, [self.program("client", settings=own | link | {"client.id": client})
                         for client, own in enumerate(sites)]
 
     def test_a_lone_score_stays_at_its_site(self):
         own = {"data.path": self.table("train.csv", 100), "data.test_path": self.table("test.csv", 99, f"{LONE},yes\n")}
         with self.tapped() as tap:
-            server, sites = self.fleet(tap, {"model.name": "logistic", "run.rounds": 1, "server.evaluate": "clients"}, own)
+            server, sites = self.fleet(tap, EVALUATED, own)
             self.finish(server, *sites)
-        weight, bias = sorted(gossamer.Run(self.folder).model.values(), key=lambda tensor: -tensor.ndim)
-        logits = weight[:, 0] * np.float32(LONE) + bias
+        like = {"fc.weight": np.zeros((2, 1), "float32"), "fc.bias": np.zeros(2, "float32")}
+        model = read_model(self.folder / "model.safetensors", like)
+        logits = model["fc.weight"][:, 0] * np.float32(LONE) + model["fc.bias"]
         score = abs(float(logits[1]) - float(logits[0]))
         seen = self.seen_by_server(tap, server.said())
         self.assertGreater(self.records()[-1]["test_auc"], 0)
@@ -84,7 +87,7 @@ class SiteSecrets(Studies):
         sites = [{"data.path": self.table("train.csv", 50), "data.test_path": self.table(f"{rows}.csv", rows)}
                  for rows in (2, 3)]
         with self.tapped() as tap:
-            server, sites = self.fleet(tap, {"model.name": "logistic", "run.rounds": 1, "server.evaluate": "clients"}, *sites)
+            server, sites = self.fleet(tap, EVALUATED, *sites)
             self.finish(server, *sites)
         self.assertEqual(json.loads((self.folder / "summary.json").read_text())["final_test_examples"], 3)
 

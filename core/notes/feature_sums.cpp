@@ -40,8 +40,9 @@ void FeatureSums::add(const FeatureSums& others) {
 void FeatureSums::drop_below(double least) {
   if (count_ < least) *this = FeatureSums(means_.size());
   for (std::size_t f = 0; f < means_.size(); ++f) {
-    if (values(f) >= least) continue;
-    means_[f] = squares_[f] = 0;
+    if (values(f) < least) squares_[f] = 0;
+    if (values(f) > 1) continue;
+    means_[f] = 0;
     missing_[f] = count_;
   }
 }

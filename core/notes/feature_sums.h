@@ -21,7 +21,7 @@ class FeatureSums {
   // Adds the variance within one example of a feature that averages several numbers, so that deviation()
   // covers the individual numbers.
   void add_variance(std::size_t feature, double variance) { squares_[feature] += variance; }
-  // Treats a feature with fewer values as missing throughout, and forgets fewer examples.
+  // Forgets fewer examples than `least`, the squares of a feature with fewer values, and a single value.
   void drop_below(double least);
 
   double examples() const noexcept { return count_; }

@@ -50,7 +50,9 @@ TimeBook::Pace pace_below(const Coordinator& coordinator, const Options& options
 
 // Without that rank's clients, the job would finish as if nothing had happened.
 void end_job_if_rank_has_stopped(const Frame& frame) {
-  if (frame.header.type != FrameType::leave || !decode_text(frame).value_or("").ends_with("signal")) return;
+  if (frame.header.type != FrameType::leave) return;
+  const std::string reason = decode_text(frame).value_or("");  // an aggregator's is its run's end
+  if (reason != "stopped by a signal" && reason != "signal") return;
   throw RunError("the rank of client " + std::to_string(frame.header.client) + " was stopped by a signal");
 }
 

@@ -22,6 +22,21 @@ FeatureSums sums_of(int begin, int end) {
   return sums;
 }
 
+TEST(FeatureSums, CanWithholdWhatGivesAValueAway) {
+  const float none = std::nanf("");
+  FeatureSums sums(3);
+  sums.add(std::vector{7.0F, 1.0F, 1.0F});
+  sums.add(std::vector{none, 3.0F, 2.0F});
+  FeatureSums of_two_rows = sums;
+  of_two_rows.drop_below(3);
+  EXPECT_EQ(of_two_rows.examples(), 0);
+  sums.add(std::vector{none, none, 6.0F});
+  const auto deviation = static_cast<float>(sums.deviation(2));
+  sums.drop_below(3);
+  EXPECT_EQ(sums.scale(), (std::vector<float>{0, 2, 3, 0, 0, deviation}));
+  EXPECT_EQ(sums.values(0), 0);
+}
+
 TEST(FeatureSums, OfPartsAreThoseOfAll) {
   FeatureSums parts(3);
   for (const auto& [begin, end] : {std::pair{0, 100}, {100, 100}, {100, 350}, {350, 1000}})

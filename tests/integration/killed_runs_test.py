@@ -123,6 +123,20 @@ class Simulate(KilledRuns):
     def test_with_personal_layers_and_residuals(self):
         self.check(ENDS_AT_A_CHECKPOINT)
 
+    def test_a_change_of_course_is_recorded_if_it_takes_effect(self):
+        change = "--run.rounds 8 --client.lr 0.05"
+        for rename in (1, -1, -2, -3):
+            for flags in change, "":
+                with self.subTest(rename=rename, flags=flags):
+                    folder = self.new_folder()
+                    self.complete(ENDS_BETWEEN_CHECKPOINTS, folder)
+                    self.kill(f"{folder}/config.ini --run.resume {change}", folder, self.killer(folder, rename))
+                    self.complete(f"{folder}/config.ini --run.resume {flags}", folder)
+                    record = folder / "changes.jsonl"
+                    lines = record.read_text().splitlines() if record.exists() else []
+                    self.assertEqual([json.loads(line)["setting"] for line in lines],
+                                     ["run.rounds", "client.lr"] if summary_in(folder)["rounds"] == 8 else [])
+
 
 class Train(KilledRuns):
     ignored = KilledRuns.ignored | {"bytes_control"}  # the ranks greet again at each start

@@ -108,7 +108,7 @@ class EachTopology(Stopped):
             for compressor in ("none",) if topology == "mpi_allreduce" else ("none", "eden", "top_k"):
                 with self.subTest(topology=topology, compressor=compressor):
                     keys = f"{LARGE} --topology.name {topology} {more} --compression.up {compressor}"
-                    if topology not in ("parameter_server", "tree", "gossip"):
+                    if topology not in ("parameter_server", "tree"):
                         keys = keys.replace("--data.clients 4", "--data.clients 2")
                     folder = self.new_path()
                     lost = [self.stop(keys, folder, 14, signal.SIGTERM), self.stop(keys, folder, 28, signal.SIGKILL)]

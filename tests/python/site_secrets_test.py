@@ -91,6 +91,12 @@ class SiteSecrets(Studies):
             self.finish(server, *sites)
         self.assertEqual(json.loads((self.folder / "summary.json").read_text())["final_test_examples"], 3)
 
+    def test_a_secure_sum_has_no_exact_size(self):
+        self.finish(self.program("simulate", settings={
+            "model.name": "logistic", "data.clients": 3, "data.digits.samples_per_client": 137, "run.rounds": 1,
+            "data.digits.test_samples": 10, "privacy.secure_aggregation": "bonawitz", "run.out": self.folder}))
+        self.assertEqual(self.records()[0]["samples"], 3 * 140)
+
     def test_the_text_of_a_loops_exception_stays_at_its_site(self):
         for place in "training", "evaluation":
             with self.subTest(place), self.tapped() as tap:

@@ -11,6 +11,7 @@
 #include "core/errors/data_error.h"
 #include "core/logging.h"
 #include "core/optimizers/learning_rate.h"
+#include "core/settings/course.h"
 #include "core/settings/line_search.h"
 #include "core/settings/run_kind.h"
 #include "engine/changed_course.h"
@@ -86,6 +87,17 @@ bool restore_finished_run(const RunSetup& setup, VersionedModel& subject, const 
   return true;
 }
 
+// A change is recorded before it takes effect, so a kill may have left one behind a finished run's last
+// round.
+void forget_void_changes(const Options& options, const RunFolder& folder, Round rounds) {
+  std::vector<SettingChange> changes = read_changes(folder.path());
+  const auto is_void = [&](const SettingChange& change) {
+    return change.after_round >= rounds && options.schema().find(change.setting) != nullptr &&
+           options.raw(change.setting) != change.value;
+  };
+  if (std::erase_if(changes, is_void) > 0) write_changes(folder.path(), changes);
+}
+
 // Returns the initial model's hash under DP-SGD, else nothing. Each noisy step changes the model, and a
 // client that skips or fails sends zeros, so an unchanged hash shows that no client has trained.
 std::string initial_hash_under_dp_sgd(const RunSetup& setup) {
@@ -114,6 +126,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   if (setup.initial) warn_if_nothing_is_compressed(options, *setup.initial->layout);
   if (setup.initial && options.flag("server.tensors_only"))
     record_or_check_layout(options, folder, *setup.initial->layout);
+  if (finished) forget_void_changes(options, folder, finished->rounds);
   if (!finished) change_course(setup, folder, driving.examples_of_peers);
   const std::string untrained = driving.clock == "virtual" ? "" : initial_hash_under_dp_sgd(setup);
   auto final_model = finished && setup.initial ? read_final_model(folder, *setup.initial) : nullptr;

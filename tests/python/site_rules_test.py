@@ -75,11 +75,12 @@ class Enrolment(Sites):
             self.assertAlmostEqual(max(line.get("epsilon", 0) for line in lines_of(file)), spent)
             server = self.serve_at(self.address, small_model(), config)
             self.refused(gossamer.ConfigError, "it would raise epsilon from 3 to", list, self.join(config=file))
-            self.site(config=[file, {"site.policy": ""}]).result(LIMIT_S)
+            without_policy = self.join(config=[file, {"site.policy": ""}])
+            self.refused(gossamer.ConfigError, "would raise the site's epsilon from 3 to", list, without_policy)
+            self.site(config=[file, {"site.policy": "", "privacy.target_epsilon": "inf"}]).result(LIMIT_S)
             server.result(LIMIT_S)
             self.command("revoke", self.keys, 0)
             shutil.rmtree(file.parent)
-        self.assertEqual(self.logged().count("holds per run, and the record has 3 so far"), 2)
 
     def test_a_resumed_study_gains_and_loses_sites_which_keep_their_states(self):
         def count(work):
